@@ -6,7 +6,7 @@ import shlex
 from pathlib import Path
 
 import pytest
-from bleepstore.app import discovery
+from bleepstore.app.plugins import discovery
 from bleepstore.cli import command_hints, main
 from bleepstore.cli.action_aliases import OTHER_NAMES, PAIRS
 from bleepstore.cli.missing_commands import is_slip

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore import __version__
-from bleepstore.app import discovery
+from bleepstore.app.plugins import discovery
 from bleepstore.cli import help_pages, missing_commands
 from bleepstore.cli.main import parser_of
 from bleepstore.plugin import CommandSpec

@@ -20,7 +20,7 @@ import pytest
 from bleepstore import hookspecs
 from bleepstore.app import App, create_app
 from bleepstore.app.application import StartFailed
-from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.cli.main import main
 from bleepstore.config.loader import Choices, load
 from bleepstore.server.sockets import bind

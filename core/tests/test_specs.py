@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.access import AclRight, Scope
-from bleepstore.auth.policies.condition_keys import KEYS as CONDITION_KEYS
-from bleepstore.auth.policies.condition_operators import OPERATORS as CONDITION_OPERATORS
+from bleepstore.auth.policies.conditions.condition_keys import KEYS as CONDITION_KEYS
+from bleepstore.auth.policies.conditions.condition_operators import OPERATORS as CONDITION_OPERATORS
 from bleepstore.errors import CODES
 from bleepstore.exchange import Operation
 from bleepstore.s3.unimplemented import UNCONFIGURED

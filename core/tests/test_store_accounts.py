@@ -16,7 +16,7 @@ import httpx
 import pytest
 from bleepstore.app import App, create_app
 from bleepstore.app.application import StartFailed, open_store
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.auth.signatures.presign import presign
 from bleepstore.auth.users.account_ids import fill_account_ids
 from bleepstore.auth.users.accounts import canonical_id

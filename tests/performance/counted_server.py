@@ -30,7 +30,7 @@ import uvloop
 EPOCH = 1_800_000_000
 """The time at which the clock begins, in seconds."""
 STEP = 0.25
-"""The server takes a longer step for a pause of its process (``http/pause_detection.py``)."""
+"""The server takes a longer step for a pause of its process (``http/connections/pause_detection.py``)."""
 SHORT = 0.1
 NEVER = 1e6
 

@@ -53,7 +53,7 @@ CLOUDS = ("aws", "azure", "gcp")
 DISCOVERY = """
 import re, sys, time
 import bleepstore.app.application
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 
 begun = time.process_time()
 discover(sys.argv[1:])

@@ -31,9 +31,9 @@ from bleepstore_backup.targets.files import TargetFiles, blob_file
 from bleepstore_backup.targets.local_record import folder_for, locked_record
 from bleepstore_backup.targets.points import Point, point_file, read_point
 from bleepstore_backup.targets.removal_marks import mark_removed
-from bleepstore_backup.targets.run import Run
 from bleepstore_backup.targets.saved_blobs import SavedBlobs
-from bleepstore_backup.targets.source_store import Source
+from bleepstore_backup.targets.saving.run import Run
+from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.upkeep.after_run import Upkeep
 
 HOUR = DAY // 24

@@ -59,7 +59,7 @@ def import_product() -> None:
 def prepare_product() -> None:
     """Import the product, and fill the caches that each command fills when it reads its configuration."""
     import_product()
-    from bleepstore.app.discovery import discover
+    from bleepstore.app.plugins.discovery import discover
     from bleepstore.config.loader import Choices, load
     from bleepstore.sqlite import checkpoints
 

@@ -130,7 +130,7 @@ class Authorizer(ABC):
 
 
 class Body(IncomingBody):
-    """The decoded body of a request (implemented in ``http.request_body``).
+    """The decoded body of a request (implemented in ``http.bodies.request_body``).
 
     It contains no aws-chunked framing and no chunk signatures. The iteration ends without an error only if
     the data match all that the client declared: x-amz-content-sha256, Content-MD5, ``x-amz-checksum-*``,

@@ -8,7 +8,7 @@ import os
 
 from bleepstore.cli.launcher import Launcher, Sources, run_server
 from bleepstore.cli.options import local_endpoint
-from bleepstore.config.run_file import read_run_file, server_at
+from bleepstore.config.server_records.run_file import read_run_file, server_at
 from bleepstore.config.variable_files import VariableFiles
 from bleepstore.secret import Secret
 

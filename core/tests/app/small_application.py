@@ -7,7 +7,7 @@ from typing import Any
 
 import httpx
 from bleepstore.app import App
-from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.auth.signatures.presign import presign
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite.plugin import SqliteSettings

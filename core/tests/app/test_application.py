@@ -13,7 +13,7 @@ import pytest
 import uvicorn
 from bleepstore.app import App, create_app
 from bleepstore.app.application import StartFailed, new_id, open_store
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataFull, MetadataUnavailable
 from bleepstore.secret import Secret

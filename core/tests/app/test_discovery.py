@@ -4,8 +4,8 @@ import shutil
 import sys
 
 import pytest
-from bleepstore.app.discovery import DiscoveryError, discover, installed_plugins
-from bleepstore.app.plugin_manager import implementations
+from bleepstore.app.plugins.discovery import DiscoveryError, discover, installed_plugins
+from bleepstore.app.plugins.plugin_manager import implementations
 from bleepstore.plugin import PROJECT
 from importlib_metadata import distributions, entry_points
 

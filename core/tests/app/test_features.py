@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from bleepstore.app import create_app
 from bleepstore.app.application import StartFailed
-from bleepstore.app.discovery import DiscoveryError, discover, is_feature
+from bleepstore.app.plugins.discovery import DiscoveryError, discover, is_feature
 from bleepstore.optional.parts import PARTS, Part
 from bleepstore.settings import Settings
 from built_in_operations import FEATURES

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import boto3
 import pytest
-from bleepstore.app.built_in_names import ADDED
-from bleepstore.app.earlier_plugins import choose_operations
-from bleepstore.app.features_in_use import DOCUMENTS, refusal
-from bleepstore.app.plugin_manager import Manager, Replacement
+from bleepstore.app.plugins.built_in_names import ADDED
+from bleepstore.app.plugins.earlier_plugins import choose_operations
+from bleepstore.app.plugins.features_in_use import DOCUMENTS, refusal
+from bleepstore.app.plugins.plugin_manager import Manager, Replacement
 from bleepstore.metadata import MetadataBusy
 from bleepstore.s3.router import OperationTable
 from bleepstore.sqlite.engine import SqliteEngine

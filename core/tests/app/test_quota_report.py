@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 from bleepstore.app import create_app
-from bleepstore.app.quota_report import report_full_quotas
+from bleepstore.app.provisioning.quota_report import report_full_quotas
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content, SetQuota
 from bleepstore.settings import MetadataSettings, Settings

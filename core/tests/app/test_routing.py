@@ -10,7 +10,7 @@ import httpx
 import pytest
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.app import create_app
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.exchange import Address, AddressResolver, Load, Operation, Reply
 from bleepstore.plugin import ApiSpec, hookimpl
 from bleepstore.settings import MetadataSettings, PluginsSettings, ServerSettings, Settings

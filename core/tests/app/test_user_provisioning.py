@@ -6,9 +6,10 @@ from unittest.mock import Mock
 
 import pytest
 from bleepstore.admin import readiness
-from bleepstore.app import create_app, user_provisioning
+from bleepstore.app import create_app
 from bleepstore.app.application import StartFailed
-from bleepstore.app.user_provisioning import UserProvisioning
+from bleepstore.app.provisioning import user_provisioning
+from bleepstore.app.provisioning.user_provisioning import UserProvisioning
 from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
@@ -39,7 +40,7 @@ async def app_with_full_disk(tmp_path, monkeypatch):
         return await apply(engine, command)
 
     monkeypatch.setattr(SqliteEngine, "apply", refuse_users)
-    monkeypatch.setattr("bleepstore.app.user_provisioning.RETRY_INTERVAL", 0.01)
+    monkeypatch.setattr("bleepstore.app.provisioning.user_provisioning.RETRY_INTERVAL", 0.01)
     app = create_app(SETTINGS, data=tmp_path / "data")
     await app.start()
     yield app

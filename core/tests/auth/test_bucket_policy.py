@@ -240,7 +240,7 @@ def test_tags_of_a_request_are_read_once_for_all_conditions(decide, monkeypatch)
         read.append(text)
         return parse_qsl(text, **more)
 
-    monkeypatch.setattr("bleepstore.auth.policies.condition_keys.parse_qsl", counted)
+    monkeypatch.setattr("bleepstore.auth.policies.conditions.condition_keys.parse_qsl", counted)
     conditions = {f"s3:RequestObjectTag/{number}": "1" for number in range(100)}
     made = statement(Action="s3:PutObject", Condition={"StringNotEquals": conditions})
     assert decide(made, **PUT, headers={"x-amz-tagging": "&&z=2" * 5000}) is Decision.ALLOW

@@ -11,7 +11,7 @@ from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.auth.signatures.canonical import signing_key
 from bleepstore.auth.signatures.chunks import RunningSignature
 from bleepstore.errors import S3Error
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies.request_body import RequestBody
 
 pytestmark = pytest.mark.anyio
 KEY = signing_key("secret", "20130524", "us-east-1")

@@ -10,8 +10,8 @@ import pytest
 from bleepstore.access import ANONYMOUS, AclRight, Authentication, Identity, Permission, Scope, User
 from bleepstore.auth.policies.actions import ACTIONS
 from bleepstore.auth.policies.bucket_policy import check, compile_policy
-from bleepstore.auth.policies.condition_keys import KEYS
-from bleepstore.auth.policies.policy_conditions import InvalidCondition, read_conditions
+from bleepstore.auth.policies.conditions.condition_keys import KEYS
+from bleepstore.auth.policies.conditions.policy_conditions import InvalidCondition, read_conditions
 from bleepstore.auth.policies.user_policy import check_user_policy, read_user_policy
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access

@@ -5,8 +5,8 @@ import re
 
 import pytest
 from bleepstore.auth.policies.bucket_policy import check
+from bleepstore.auth.policies.conditions.policy_variables import pattern_of, plain_text
 from bleepstore.auth.policies.policy_language import PatternSet
-from bleepstore.auth.policies.policy_variables import pattern_of, plain_text
 from bleepstore.auth.policies.user_policy import check_user_policy, needs_key_level, read_user_policy
 from bleepstore.errors import S3Error
 from bleepstore.http.wildcards import LONG_TEXT

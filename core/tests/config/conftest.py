@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.config.loader import Choices, Configuration, load
 
 Load = Callable[..., Configuration]

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 import yaml
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.config.loader import Choices, load
 from bleepstore.config.schema_and_sample import config_schema, show
 from bleepstore.settings import ConfigError

@@ -7,9 +7,9 @@ from contextlib import closing
 import importlib_metadata
 import pytest
 from bleepstore.app.application import create_app
-from bleepstore.app.discovery import discover
-from bleepstore.app.hooks import StartFailed
 from bleepstore.app.new_store import NewStore
+from bleepstore.app.plugins.discovery import discover
+from bleepstore.app.plugins.hooks import StartFailed
 from bleepstore.config import built_in_engine
 from bleepstore.config.built_in_engine import is_trial
 from bleepstore.plugin import API_VERSION, MetadataSpec, hookimpl

@@ -13,8 +13,8 @@ import pytest
 import yaml
 from bleepstore.app import create_app
 from bleepstore.cli import launcher
-from bleepstore.config.file import dotted
-from bleepstore.config.toml_lines import toml_lines
+from bleepstore.config.parsing.file import dotted
+from bleepstore.config.parsing.toml_lines import toml_lines
 from bleepstore.settings import ConfigError
 
 from tests.support.repository import ROOT

@@ -6,8 +6,8 @@ from unittest.mock import Mock
 import pytest
 import yaml
 from bleepstore.cli.options import configuration
-from bleepstore.config import libyaml_loader
-from bleepstore.config.file import read_file
+from bleepstore.config.parsing import libyaml_loader
+from bleepstore.config.parsing.file import read_file
 from bleepstore.settings import ConfigError
 
 pytestmark = pytest.mark.skipif(not yaml.__with_libyaml__, reason="this build of PyYAML has no libyaml")

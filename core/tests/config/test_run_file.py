@@ -3,7 +3,7 @@
 import os
 
 import pytest
-from bleepstore.config.run_file import VARIABLE, read_run_file, run_file
+from bleepstore.config.server_records.run_file import VARIABLE, read_run_file, run_file
 from bleepstore.settings import Settings
 
 

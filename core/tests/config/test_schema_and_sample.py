@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from bleepstore.config.expansion import REFERENCE
+from bleepstore.config.parsing.expansion import REFERENCE
 from bleepstore.config.schema_and_sample import config_schema, sample, show
 from bleepstore.secret import Secret
 from bleepstore.settings import REQUIRED, setting

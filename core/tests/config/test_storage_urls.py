@@ -5,7 +5,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.config.loader import Choices
 from bleepstore.config.storage_urls import backend_at, read_url
 from bleepstore.plugin import SectionSpec, StorageSpec, StorageUrl

@@ -12,10 +12,10 @@ from typing import Any
 
 import pytest
 from bleepstore.exchange import Exchange, Reply, ReplyObserver, Services
-from bleepstore.http.connection_limit import Timeouts
-from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.request_body import RequestBody
-from bleepstore.http.server_state import ServerState
+from bleepstore.http.bodies.request_body import RequestBody
+from bleepstore.http.connections.connection_limit import Timeouts
+from bleepstore.http.connections.protocol import HttpProtocol
+from bleepstore.http.connections.server_state import ServerState
 from bleepstore.s3.entry import S3Entry
 from bleepstore.settings import Settings
 

@@ -9,9 +9,9 @@ import pytest
 from bleepstore.access import ANONYMOUS, Account, Authentication, Identity
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body, Exchange, Reply
-from bleepstore.http import body_budget
-from bleepstore.http.body_budget import MAX_DOCUMENTS, SMALL_PIECE, UNSIGNED_SHARE, BodyBudget
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies import body_budget
+from bleepstore.http.bodies.body_budget import MAX_DOCUMENTS, SMALL_PIECE, UNSIGNED_SHARE, BodyBudget
+from bleepstore.http.bodies.request_body import RequestBody
 from bleepstore.settings import LimitSettings, ServerSettings, Settings
 
 pytestmark = pytest.mark.anyio

@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 
 import pytest
 from bleepstore.errors import S3Error
-from bleepstore.http.forms import MAX_FIELD_BYTES, Form
+from bleepstore.http.bodies.forms import MAX_FIELD_BYTES, Form
 from hypothesis import given
 from hypothesis import strategies as st
 

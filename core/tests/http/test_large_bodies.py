@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.connection_limit import Timeouts
-from bleepstore.http.cycle import MAX_DISCARDED
-from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.receive_buffer import MIN_IN_PLACE, Receiver
+from bleepstore.http.connections.connection_limit import Timeouts
+from bleepstore.http.connections.cycle import MAX_DISCARDED
+from bleepstore.http.connections.protocol import HttpProtocol
+from bleepstore.http.connections.receive_buffer import MIN_IN_PLACE, Receiver
 from bleepstore.storage.piece_memory import PieceMemory
 
 from tests.support.certificates import Authority

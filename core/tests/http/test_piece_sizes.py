@@ -1,8 +1,8 @@
 """The size of the pieces that a backend hashes depends on the other uploads of the process."""
 
 import pytest
-from bleepstore.http.body_budget import BodyBudget
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies.body_budget import BodyBudget
+from bleepstore.http.bodies.request_body import RequestBody
 
 pytestmark = pytest.mark.anyio
 MIB = 1024 * 1024

@@ -4,9 +4,9 @@ from xml.etree import ElementTree
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.connection_limit import Timeouts
+from bleepstore.http.connections.connection_limit import Timeouts
+from bleepstore.http.connections.protocol import MAX_HEADERS, MAX_PIPELINED
 from bleepstore.http.entrance import authenticate
-from bleepstore.http.protocol import MAX_HEADERS, MAX_PIPELINED
 from bleepstore.settings import LimitSettings, ServerSettings, Settings
 from hypothesis import given, settings
 from hypothesis import strategies as st

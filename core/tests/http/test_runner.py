@@ -6,7 +6,7 @@ from contextvars import ContextVar
 import pytest
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Reply
-from bleepstore.http.runner import MAX_HELD
+from bleepstore.http.connections.runner import MAX_HELD
 
 pytestmark = pytest.mark.anyio
 

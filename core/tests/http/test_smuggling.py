@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.connection_limit import Timeouts
+from bleepstore.http.connections.connection_limit import Timeouts
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.unread_replies import UnreadReplies
+from bleepstore.http.connections.unread_replies import UnreadReplies
 
 pytestmark = pytest.mark.anyio
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from bleepstore.client.pages import page_options
-from bleepstore.http.uvicorn_server import UvicornServer
+from bleepstore.http.connections.uvicorn_server import UvicornServer
 from bleepstore.settings import Settings
 
 pytestmark = pytest.mark.anyio

@@ -101,7 +101,7 @@ def test_types_have_awss_defaults_and_refusals() -> None:
 @pytest.mark.ci
 def test_importing_loads_no_checksum_library() -> None:
     code = (
-        "import sys, bleepstore.http.request_body, bleepstore.s3.entry;"
+        "import sys, bleepstore.http.bodies.request_body, bleepstore.s3.entry;"
         "print([m for m in ('awscrt', 'email.header') if m in sys.modules])"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

@@ -2,8 +2,8 @@
 
 import pytest
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.app.discovery import DiscoveryError, discover
-from bleepstore.app.earlier_plugins import choose_operations
+from bleepstore.app.plugins.discovery import DiscoveryError, discover
+from bleepstore.app.plugins.earlier_plugins import choose_operations
 from bleepstore.config.loader import Choices, load
 from bleepstore.exchange import Operation
 from bleepstore.s3.router import OperationTable

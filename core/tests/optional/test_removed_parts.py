@@ -1,7 +1,7 @@
 """Settings that need a bundled plugin name it, if only this one is missing."""
 
 import pytest
-from bleepstore.app import discovery
+from bleepstore.app.plugins import discovery
 
 pytestmark = pytest.mark.usefixtures("empty_folder")
 

@@ -15,8 +15,8 @@ from bleepstore.auth.policies.acl_authorizer import AclAuthorizer
 from bleepstore.auth.policies.policy_authorizer import PolicyAuthorizer
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.exchange import Access, Authenticator, Authorizer, Exchange, Services
-from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.server_state import ServerState
+from bleepstore.http.connections.protocol import HttpProtocol
+from bleepstore.http.connections.server_state import ServerState
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys

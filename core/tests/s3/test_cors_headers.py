@@ -3,7 +3,7 @@
 from fnmatch import fnmatchcase
 
 import pytest
-from bleepstore.s3.cors_headers import Patterns, rules
+from bleepstore.s3.headers.cors_headers import Patterns, rules
 from bleepstore.xml import write
 from bleepstore.xml.shapes import CORSConfiguration, CORSRule
 from hypothesis import given

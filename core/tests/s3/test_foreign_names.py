@@ -2,8 +2,8 @@
 
 import pytest
 from bleepstore.http.object_headers import UNSUPPORTED
-from bleepstore.s3.foreign_names import FAMILIES, HEADERS, KNOWN_HEADERS, PARAMETERS
 from bleepstore.s3.object.delete import UNSUPPORTED_CONDITIONS
+from bleepstore.s3.other_servers.foreign_names import FAMILIES, HEADERS, KNOWN_HEADERS, PARAMETERS
 from bleepstore.s3.router import OperationTable
 from botocore.loaders import Loader
 from botocore.model import ServiceModel

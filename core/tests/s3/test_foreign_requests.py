@@ -10,7 +10,7 @@ from bleepstore.http.address import Addressing
 from bleepstore.http.entrance import new_exchange, read_head
 from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.s3.endpoints import SnapshotApi
-from bleepstore.s3.foreign_names import (
+from bleepstore.s3.other_servers.foreign_names import (
     HEADERS,
     KNOWN,
     PUBLIC_LISTING,
@@ -18,7 +18,7 @@ from bleepstore.s3.foreign_names import (
     SNOWBALL,
     STORAGE_CLASS,
 )
-from bleepstore.s3.foreign_requests import may_be_foreign
+from bleepstore.s3.other_servers.foreign_requests import may_be_foreign
 from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable, row
 from bleepstore_testing.server_process import emptying, event_recording, initial_state

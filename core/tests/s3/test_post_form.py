@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 import pytest
-from bleepstore.http.forms import MAX_FIELD_BYTES
+from bleepstore.http.bodies.forms import MAX_FIELD_BYTES
 
 pytestmark = pytest.mark.anyio
 

@@ -14,7 +14,7 @@ from typing import Any
 
 import bleepstore
 import pytest
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.backoff import Backoff
 from bleepstore.server import autoscaler as autoscaling
 from bleepstore.server import rebalancer, worker

@@ -66,7 +66,7 @@ def test_threads_of_the_server_use_no_second_heap(started):
 
 def test_all_of_uvicorn_works_after_its_server_was_imported_alone():
     program = (
-        "import sys, bleepstore.http.uvicorn_server as ours, uvicorn\n"
+        "import sys, bleepstore.http.connections.uvicorn_server as ours, uvicorn\n"
         "assert 'click' not in sys.modules\n"
         "from uvicorn import Server, main, run\n"
         "assert callable(run) and callable(main) and issubclass(ours.UvicornServer, Server)\n"

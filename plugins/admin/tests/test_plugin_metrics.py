@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import httpx
 import pytest
 from bleepstore.app import create_app
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.interprocess.shared_memory import VARIABLE, SharedMemory, create_file
 from bleepstore.metrics import MetricFamily, SharedCounter
 from bleepstore.monitoring.problem_monitor import ProblemMonitor

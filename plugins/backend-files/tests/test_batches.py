@@ -4,7 +4,8 @@ import hashlib
 import os
 
 import pytest
-from bleepstore_backend_files import batches, tree
+from bleepstore_backend_files.lookups import batches
+from bleepstore_backend_files.safe_access import tree
 
 pytestmark = pytest.mark.anyio
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 from bleepstore.storage import Blob
-from bleepstore_backend_files import cached_files
-from bleepstore_backend_files.cached_files import MAX_LENGTH, CachedFiles, is_local
+from bleepstore_backend_files.lookups import cached_files
+from bleepstore_backend_files.lookups.cached_files import MAX_LENGTH, CachedFiles, is_local
 from bleepstore_backend_files.root import Root
-from bleepstore_backend_files.states import token_of
+from bleepstore_backend_files.single_files.states import token_of
 
 from tests.support.waiting import wait_for
 

@@ -7,9 +7,9 @@ import time
 
 import pytest
 from bleepstore.storage import BlobMissing, ReadOnly, Target, TokenMismatch, Unsupported
-from bleepstore_backend_files import drafts
-from bleepstore_backend_files.reading import PIECE
-from bleepstore_backend_files.tree import Walk
+from bleepstore_backend_files.safe_access import drafts
+from bleepstore_backend_files.safe_access.tree import Walk
+from bleepstore_backend_files.single_files.reading import PIECE
 
 pytestmark = pytest.mark.anyio
 

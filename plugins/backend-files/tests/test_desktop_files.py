@@ -2,7 +2,7 @@
 
 import pytest
 from bleepstore.storage import NotMounted, Unsupported
-from bleepstore_backend_files import drafts
+from bleepstore_backend_files.safe_access import drafts
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("name", [".DS_Store", "desktop.ini"])]
 

@@ -7,7 +7,8 @@ import anyio
 import pytest
 from bleepstore.storage import AccessRefused, Target, Unavailable
 from bleepstore.storage.native import NativePart, NativeUpload
-from bleepstore_backend_files import draft_folders, drafts, folder_problems
+from bleepstore_backend_files import folder_problems
+from bleepstore_backend_files.safe_access import draft_folders, drafts
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 

@@ -5,8 +5,8 @@ import stat
 import struct
 
 import pytest
-from bleepstore_backend_files import attributes
-from bleepstore_backend_files.permissions import ACL, DEFAULT_ACL
+from bleepstore_backend_files.single_files import attributes
+from bleepstore_backend_files.single_files.permissions import ACL, DEFAULT_ACL
 
 pytestmark = pytest.mark.anyio
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="files of another user need root")

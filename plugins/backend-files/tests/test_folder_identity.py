@@ -8,8 +8,8 @@ from unittest import mock
 
 import pytest
 from bleepstore.storage import NotMounted
-from bleepstore_backend_files import folder_identity, record, tree
-from bleepstore_backend_files.record import RECORD
+from bleepstore_backend_files.safe_access import folder_identity, record, tree
+from bleepstore_backend_files.safe_access.record import RECORD
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 

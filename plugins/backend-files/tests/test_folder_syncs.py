@@ -2,8 +2,8 @@
 
 import pytest
 from bleepstore.storage import Target
-from bleepstore_backend_files import renaming
-from bleepstore_backend_files.plain_target import MARK, PlainTarget
+from bleepstore_backend_files.backups.plain_target import MARK, PlainTarget
+from bleepstore_backend_files.changes import renaming
 
 from tests.support.synced_files import SyncedFiles
 from tests.support.syncs import watch_syncs

@@ -6,7 +6,8 @@ import os
 import anyio
 import pytest
 from bleepstore.storage import TokenMismatch, Unsupported
-from bleepstore_backend_files import empty_folders, scanning, tree
+from bleepstore_backend_files.lookups import scanning
+from bleepstore_backend_files.safe_access import empty_folders, tree
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 

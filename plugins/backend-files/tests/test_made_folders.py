@@ -6,7 +6,7 @@ import struct
 from unittest import mock
 
 import pytest
-from bleepstore_backend_files import attributes, macos_attributes
+from bleepstore_backend_files.single_files import attributes, macos_attributes
 
 from tests.support.waiting import wait_for
 

@@ -11,8 +11,10 @@ import threading
 import anyio
 import pytest
 from bleepstore.storage import NotMounted, StoreMismatch
-from bleepstore_backend_files import record, tree, watching, writing
-from bleepstore_backend_files.record import RECORD, Known, Record
+from bleepstore_backend_files.changes import writing
+from bleepstore_backend_files.lookups import watching
+from bleepstore_backend_files.safe_access import record, tree
+from bleepstore_backend_files.safe_access.record import RECORD, Known, Record
 
 pytestmark = pytest.mark.anyio
 
@@ -149,7 +151,7 @@ async def test_folder_without_a_mark_that_is_unmounted_gets_no_new_bucket(share,
     share.write("k")
     shutil.rmtree(share.root / ".bleepstore")
     with monkeypatch.context() as patch:
-        patch.setattr("bleepstore_backend_files.mounts.Mounts._write_mark", refuse)
+        patch.setattr("bleepstore_backend_files.safe_access.mounts.Mounts._write_mark", refuse)
         await share.start(fresh=True)
     await share.scan()
     mount(share.root)()

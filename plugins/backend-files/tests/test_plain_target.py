@@ -3,7 +3,7 @@
 import pytest
 from bleepstore.storage import Unsupported
 from bleepstore.storage.disk_files import open_locked
-from bleepstore_backend_files.plain_target import DRAFTS, MARK, PlainTarget
+from bleepstore_backend_files.backups.plain_target import DRAFTS, MARK, PlainTarget
 
 pytestmark = pytest.mark.anyio
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from bleepstore.storage import StorageFault, Target
 from bleepstore.storage.native import NativePart, NativeUpload
-from bleepstore_backend_files import exclusive_rename
+from bleepstore_backend_files.changes import exclusive_rename
 
 from tests.support.synced_files import SyncedFiles
 from tests.support.syncs import fail_syncs

@@ -7,8 +7,9 @@ from types import SimpleNamespace
 import pytest
 from bleepstore.storage import BlobMissing, Target, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.native import NativePart, NativeUpload
-from bleepstore_backend_files import drafts, exclusive_rename, renaming
-from bleepstore_backend_files.states import has_same_bytes
+from bleepstore_backend_files.changes import exclusive_rename, renaming
+from bleepstore_backend_files.safe_access import drafts
+from bleepstore_backend_files.single_files.states import has_same_bytes
 
 from .test_renames import refuse
 

@@ -6,7 +6,7 @@ import stat
 
 import pytest
 from bleepstore.storage import AccessRefused, ReadOnly, TokenMismatch, Unsupported
-from bleepstore_backend_files import exclusive_rename, renaming
+from bleepstore_backend_files.changes import exclusive_rename, renaming
 
 from tests.support.linux_only import needs_xattr
 

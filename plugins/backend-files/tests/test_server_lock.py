@@ -8,7 +8,7 @@ import pytest
 from bleepstore.storage import NotMounted, ReadOnly
 from bleepstore_backend_files import folder_problems
 from bleepstore_backend_files.backend import FilesBackend
-from bleepstore_backend_files.mounts import Mounts
+from bleepstore_backend_files.safe_access.mounts import Mounts
 from bleepstore_backend_files.settings import FilesSettings
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]

@@ -9,10 +9,11 @@ from unittest.mock import Mock
 
 import pytest
 from bleepstore.storage import BackendFailed, Blob, NotMounted, OutOfSpace, Target, TokenMismatch, Unsupported
-from bleepstore_backend_files import mounts, tree, writing
-from bleepstore_backend_files.cached_files import CachedFiles
+from bleepstore_backend_files.changes import writing
+from bleepstore_backend_files.changes.small_writes import MAX_SMALL
 from bleepstore_backend_files.grouped_calls import MAX_GROUP
-from bleepstore_backend_files.small_writes import MAX_SMALL
+from bleepstore_backend_files.lookups.cached_files import CachedFiles
+from bleepstore_backend_files.safe_access import mounts, tree
 
 pytestmark = pytest.mark.anyio
 

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from bleepstore.storage import Unsupported
-from bleepstore_backend_files import watching
+from bleepstore_backend_files.lookups import watching
 
 pytestmark = [pytest.mark.anyio, pytest.mark.parametrize("as_bucket", [None, "b"])]
 

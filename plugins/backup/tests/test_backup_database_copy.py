@@ -5,8 +5,8 @@ from contextlib import closing
 import pytest
 from bleepstore.sqlite import copying
 from bleepstore.sqlite.schema import connect, open_writer
-from bleepstore_backup.targets import database_tag, work_files
-from bleepstore_backup.targets.database_tag import has_tag, new_tag
+from bleepstore_backup.targets.saving import database_tag, work_files
+from bleepstore_backup.targets.saving.database_tag import has_tag, new_tag
 
 WRITE = "INSERT INTO inline VALUES (hex(randomblob(16)), 0, randomblob(300000))"
 START = "UPDATE state SET seq = seq + 1, counted = seq + 1"

@@ -6,8 +6,8 @@ import pytest
 from bleepstore.problems import BackupRun
 from bleepstore.sqlite import mount_points
 from bleepstore.terminal import CommandFailed
-from bleepstore_backup import file_systems
-from bleepstore_backup.destination import Destination, check_local, check_mounted, describe
+from bleepstore_backup.saving import file_systems
+from bleepstore_backup.saving.destination import Destination, check_local, check_mounted, describe
 
 ON_ROOT = Destination("root", "/", same_disk=False)
 

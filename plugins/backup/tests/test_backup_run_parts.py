@@ -11,12 +11,12 @@ from bleepstore.problems import BackupRun
 from bleepstore.storage import Blob
 from bleepstore.terminal import CommandFailed
 from bleepstore_backend_local.disks.database_space import kept_for_database
-from bleepstore_backup.destination import Destination, check_mounted
-from bleepstore_backup.targets import sending
+from bleepstore_backup.saving.destination import Destination, check_mounted
 from bleepstore_backup.targets.database_files import pack_base
 from bleepstore_backup.targets.files import TargetFiles
 from bleepstore_backup.targets.local_record import locked_record
-from bleepstore_backup.targets.work_files import with_work_files
+from bleepstore_backup.targets.saving import sending
+from bleepstore_backup.targets.saving.work_files import with_work_files
 
 pytestmark = pytest.mark.anyio
 

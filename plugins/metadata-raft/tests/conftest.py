@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 
 import pytest
-from bleepstore_metadata_raft import writer
-from bleepstore_metadata_raft.log import Generation, Log, LogStatus, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log.log_contract import Generation, Log, LogStatus, LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.replication import writer
 
 pytest.register_assert_rewrite("bleepstore.testing.metadata")
 

@@ -9,7 +9,7 @@ import pytest
 
 PARENT = """
 import asyncio, os, pathlib, signal, sys, uvloop
-from bleepstore_metadata_raft.child_process import start_child
+from bleepstore_metadata_raft.log.nats.child_process import start_child
 
 async def main():
     sys.platform = sys.argv[1]

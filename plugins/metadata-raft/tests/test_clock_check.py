@@ -1,7 +1,7 @@
 """Detection of wrong clocks."""
 
 import pytest
-from bleepstore_metadata_raft.clock_check import ClockCheck
+from bleepstore_metadata_raft.membership.clock_check import ClockCheck
 
 
 def error(*differences: int, heard: int = 0, now: int = 3000) -> int:

@@ -19,11 +19,12 @@ from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage, record_hidden_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft import damaged_database, in_service
 from bleepstore_metadata_raft.cli.leave import leave
 from bleepstore_metadata_raft.engine import RaftEngine
-from bleepstore_metadata_raft.log import Generation
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.membership import in_service
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.startup import damaged_database
 
 from tests.support.waiting import async_wait_for
 

@@ -12,11 +12,11 @@ from bleepstore.metadata import (
 )
 from bleepstore.sqlite import schema
 from bleepstore.sqlite.copying import copy_database
-from bleepstore_metadata_raft import clock_check
-from bleepstore_metadata_raft.clock_check import clock
-from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.node_problems import stop_problems
-from bleepstore_metadata_raft.replica import Replica
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.membership import clock_check
+from bleepstore_metadata_raft.membership.clock_check import clock
+from bleepstore_metadata_raft.problems.node_problems import stop_problems
+from bleepstore_metadata_raft.replication.replica import Replica
 
 from tests.support.cluster.memory_nodes import nodes
 from tests.support.waiting import async_wait_for

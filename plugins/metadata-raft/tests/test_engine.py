@@ -22,9 +22,11 @@ from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
 from bleepstore.testing.metadata.upload_tests import UploadTests
 from bleepstore.testing.metadata.watch_tests import WatchTests
 from bleepstore_metadata_raft import engine as engine_module
-from bleepstore_metadata_raft import in_service, last_contact, writer
-from bleepstore_metadata_raft.clock_check import clock
-from bleepstore_metadata_raft.log_entry import store_task_command
+from bleepstore_metadata_raft.log.log_entry import store_task_command
+from bleepstore_metadata_raft.membership import in_service
+from bleepstore_metadata_raft.membership.clock_check import clock
+from bleepstore_metadata_raft.replication import writer
+from bleepstore_metadata_raft.status import last_contact
 
 from tests.support.cluster.memory_nodes import Node, nodes, records
 from tests.support.waiting import PATIENCE, async_wait_for

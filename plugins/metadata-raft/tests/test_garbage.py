@@ -2,8 +2,8 @@
 
 import pytest
 from bleepstore.metadata.commands import ForgetGarbage
-from bleepstore_metadata_raft import garbage
-from bleepstore_metadata_raft.log_entry import Entry
+from bleepstore_metadata_raft.log.log_entry import Entry
+from bleepstore_metadata_raft.replication import garbage
 
 from tests.support.cluster.memory_nodes import nodes, records
 

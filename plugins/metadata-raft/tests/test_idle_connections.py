@@ -3,8 +3,8 @@
 import asyncio
 
 import pytest
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
 
 from tests.support.waiting import async_wait_for
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import pytest
-from bleepstore_metadata_raft import in_service
-from bleepstore_metadata_raft.in_service import Service
-from bleepstore_metadata_raft.node_identity import IdTaken, Removed
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.membership import in_service
+from bleepstore_metadata_raft.membership.in_service import Service
+from bleepstore_metadata_raft.membership.node_identity import IdTaken, Removed
+from bleepstore_metadata_raft.membership.roster import Roster
 
 from tests.support.runs.chance import rounds
 

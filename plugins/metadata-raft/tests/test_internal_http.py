@@ -9,13 +9,13 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable
-from bleepstore_metadata_raft.internal_http import client as client_module
-from bleepstore_metadata_raft.internal_http import server as server_module
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.connection import MAX_HEAD, Connection
-from bleepstore_metadata_raft.internal_http.server import Incoming, InternalServer
-from bleepstore_metadata_raft.internal_http.signing import FRAME, OFFER, Algorithm, Signature
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http import client as client_module
+from bleepstore_metadata_raft.network.internal_http import server as server_module
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.connection import MAX_HEAD, Connection
+from bleepstore_metadata_raft.network.internal_http.server import Incoming, InternalServer
+from bleepstore_metadata_raft.network.internal_http.signing import FRAME, OFFER, Algorithm, Signature
 
 from tests.support.waiting import async_wait_for
 

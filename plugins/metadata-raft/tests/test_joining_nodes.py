@@ -14,9 +14,9 @@ from bleepstore.storage import Unavailable
 from bleepstore.terminal import CommandFailed
 from bleepstore.testing.metadata import Store
 from bleepstore_metadata_raft import engine as engine_module
-from bleepstore_metadata_raft import follower, writer
 from bleepstore_metadata_raft.cli.leave import leave
-from bleepstore_metadata_raft.node_identity import identity_path, removal_path, renew
+from bleepstore_metadata_raft.membership.node_identity import identity_path, removal_path, renew
+from bleepstore_metadata_raft.replication import follower, writer
 
 from tests.support.cluster.memory_nodes import Copying, Node, nodes, records
 from tests.support.waiting import PATIENCE, async_wait_for

@@ -5,11 +5,11 @@ from typing import Any
 
 import pytest
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft import last_contact
-from bleepstore_metadata_raft.clock_check import clock
-from bleepstore_metadata_raft.in_service import LEASE
-from bleepstore_metadata_raft.last_contact import ALONE, Contact, is_recent
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.clock_check import clock
+from bleepstore_metadata_raft.membership.in_service import LEASE
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.status import last_contact
+from bleepstore_metadata_raft.status.last_contact import ALONE, Contact, is_recent
 
 pytestmark = pytest.mark.anyio
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore_metadata_raft import leader_reads
-from bleepstore_metadata_raft.log import LogUnavailable
-from bleepstore_metadata_raft.nats_connection import FAULTS
-from bleepstore_metadata_raft.nats_log import STREAM, NatsLog
-from bleepstore_metadata_raft.nats_server import NatsCluster, NatsServer
+from bleepstore_metadata_raft.log.log_contract import LogUnavailable
+from bleepstore_metadata_raft.log.nats import leader_reads
+from bleepstore_metadata_raft.log.nats.nats_connection import FAULTS
+from bleepstore_metadata_raft.log.nats.nats_log import STREAM, NatsLog
+from bleepstore_metadata_raft.log.nats.nats_server import NatsCluster, NatsServer
 from nats.js.errors import ServiceUnavailableError
 
 from tests.support.ports import free_port

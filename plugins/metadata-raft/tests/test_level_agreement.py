@@ -12,7 +12,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite import schema
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft import level_agreement
+from bleepstore_metadata_raft.replication import level_agreement
 
 from tests.support.cluster.memory_nodes import LEVEL, nodes
 from tests.support.waiting import async_wait_for

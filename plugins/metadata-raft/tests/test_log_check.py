@@ -9,10 +9,10 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from bleepstore_metadata_raft import log_check
-from bleepstore_metadata_raft.follower import Follower
-from bleepstore_metadata_raft.log import Generation, LogStatus
-from bleepstore_metadata_raft.log_check import LogCheck
+from bleepstore_metadata_raft.log.log_contract import Generation, LogStatus
+from bleepstore_metadata_raft.replication import log_check
+from bleepstore_metadata_raft.replication.follower import Follower
+from bleepstore_metadata_raft.replication.log_check import LogCheck
 
 pytestmark = pytest.mark.anyio
 ENTRIES = [b"first", b"second", b"third"]

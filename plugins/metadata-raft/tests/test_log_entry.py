@@ -4,7 +4,7 @@ import pytest
 from bleepstore.metadata import Attributes, DataKey, Encryption, ObjectProperties
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.codec import Undecodable
-from bleepstore_metadata_raft.log_entry import PACKED_LEVEL, Entry, store_task_command
+from bleepstore_metadata_raft.log.log_entry import PACKED_LEVEL, Entry, store_task_command
 from hypothesis import given
 from hypothesis import strategies as st
 

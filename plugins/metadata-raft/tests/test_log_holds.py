@@ -9,12 +9,13 @@ import pytest
 from bleepstore.problems import NodeStatus, Problem
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft import log_hold_limit, log_holds, metadata_copy
-from bleepstore_metadata_raft.log import LogStatus
-from bleepstore_metadata_raft.log_hold_limit import ASK_INTERVAL, POSTGRES_EXTRA_BYTES, HoldLimit
-from bleepstore_metadata_raft.log_holds import SILENCE, STALL, CopyProgress, Holds, NodeReport
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.metadata_copy import COPY_TIMEOUT, fetch_copy
+from bleepstore_metadata_raft.log.log_contract import LogStatus
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.replication import log_hold_limit, log_holds
+from bleepstore_metadata_raft.replication.log_hold_limit import ASK_INTERVAL, POSTGRES_EXTRA_BYTES, HoldLimit
+from bleepstore_metadata_raft.replication.log_holds import SILENCE, STALL, CopyProgress, Holds, NodeReport
+from bleepstore_metadata_raft.startup import metadata_copy
+from bleepstore_metadata_raft.startup.metadata_copy import COPY_TIMEOUT, fetch_copy
 
 from tests.support.waiting import PATIENCE
 

@@ -4,8 +4,8 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from bleepstore_metadata_raft.log_retention import Retention
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.membership.roster import Roster
+from bleepstore_metadata_raft.replication.log_retention import Retention
 
 from tests.support.cluster.memory_nodes import nodes
 from tests.support.syncs import fail_syncs, watch_syncs

@@ -7,11 +7,18 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore_metadata_raft import nats_log, postgres_log
-from bleepstore_metadata_raft.log import Generation, Log, LogShortened, LogTruncated, LogUnavailable
-from bleepstore_metadata_raft.nats_log import NatsLog
-from bleepstore_metadata_raft.nats_server import NatsServer
-from bleepstore_metadata_raft.postgres_log import PostgresLog
+from bleepstore_metadata_raft.log.log_contract import (
+    Generation,
+    Log,
+    LogShortened,
+    LogTruncated,
+    LogUnavailable,
+)
+from bleepstore_metadata_raft.log.nats import nats_log
+from bleepstore_metadata_raft.log.nats.nats_log import NatsLog
+from bleepstore_metadata_raft.log.nats.nats_server import NatsServer
+from bleepstore_metadata_raft.log.postgres import postgres_log
+from bleepstore_metadata_raft.log.postgres.postgres_log import PostgresLog
 from nats.aio.client import Client as NatsClient
 
 from tests.support.cluster.postgres_process import PostgresProcess

@@ -1,6 +1,6 @@
 import asyncio
 
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
 
 
 def test_peers_may_name_the_node_itself():

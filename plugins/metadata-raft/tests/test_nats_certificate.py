@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from bleepstore.secret import Secret
 from bleepstore.settings import ConfigError
-from bleepstore_metadata_raft import ip_addresses, node_hosts
-from bleepstore_metadata_raft.internal_http.tls import check_tls, tls_warnings
-from bleepstore_metadata_raft.nats_tls import NatsTls
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
+from bleepstore_metadata_raft.network import ip_addresses, node_hosts
+from bleepstore_metadata_raft.network.internal_http.tls import check_tls, tls_warnings
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 from cryptography import x509
 

@@ -9,16 +9,16 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from bleepstore_metadata_raft import nats_server
-from bleepstore_metadata_raft.log import LogUnavailable
-from bleepstore_metadata_raft.nats_connection import (
+from bleepstore_metadata_raft.log.log_contract import LogUnavailable
+from bleepstore_metadata_raft.log.nats import nats_server
+from bleepstore_metadata_raft.log.nats.nats_connection import (
     NatsConnection,
     close,
     connect,
     in_own_task,
     refuses_password,
 )
-from bleepstore_metadata_raft.nats_server import SYSTEM_USER, USER, NatsCluster, NatsServer
+from bleepstore_metadata_raft.log.nats.nats_server import SYSTEM_USER, USER, NatsCluster, NatsServer
 
 from tests.support.ports import free_port
 from tests.support.waiting import PATIENCE, async_wait_for

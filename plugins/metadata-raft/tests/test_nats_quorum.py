@@ -1,9 +1,9 @@
 """A quorum counts as lost only if no member can bring it back. See also ``test_lost_zone.py``."""
 
 import pytest
-from bleepstore_metadata_raft.log_rescue import quorum_problem
-from bleepstore_metadata_raft.nats_log import peer_id
-from bleepstore_metadata_raft.nats_quorum import Quorum, judge
+from bleepstore_metadata_raft.log.nats.nats_log import peer_id
+from bleepstore_metadata_raft.log.nats.nats_quorum import Quorum, judge
+from bleepstore_metadata_raft.problems.log_rescue import quorum_problem
 
 
 def names(letters: str) -> list[str]:

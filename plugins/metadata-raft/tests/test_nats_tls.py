@@ -6,12 +6,12 @@ import ssl
 from pathlib import Path
 
 import pytest
-from bleepstore_metadata_raft import nats_greeting
-from bleepstore_metadata_raft.log import LogUnavailable
-from bleepstore_metadata_raft.nats_connection import close, connect, refuses_password
-from bleepstore_metadata_raft.nats_greeting import TlsWatch, VerifiableRoutes
-from bleepstore_metadata_raft.nats_server import USER, NatsServer
-from bleepstore_metadata_raft.nats_tls import NatsTls
+from bleepstore_metadata_raft.log.log_contract import LogUnavailable
+from bleepstore_metadata_raft.log.nats import nats_greeting
+from bleepstore_metadata_raft.log.nats.nats_connection import close, connect, refuses_password
+from bleepstore_metadata_raft.log.nats.nats_greeting import TlsWatch, VerifiableRoutes
+from bleepstore_metadata_raft.log.nats.nats_server import USER, NatsServer
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 
 from tests.support.cluster.node_certificates import issue

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 from bleepstore.settings import ConfigError
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.node_discovery import Discovery
-from bleepstore_metadata_raft.node_identity import identity
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.membership.node_identity import identity
+from bleepstore_metadata_raft.network.node_discovery import Discovery
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 pytestmark = pytest.mark.anyio

@@ -1,7 +1,7 @@
 """A node knows its identity and its role after a power failure."""
 
-from bleepstore_metadata_raft.log_role import LogRole, record_role, role_path
-from bleepstore_metadata_raft.node_identity import identity
+from bleepstore_metadata_raft.membership.node_identity import identity
+from bleepstore_metadata_raft.replication.log_role import LogRole, record_role, role_path
 
 from tests.support.synced_files import SyncedFiles
 

@@ -8,11 +8,11 @@ from unittest.mock import Mock
 import pytest
 from bleepstore.metadata.codec import decode, encode
 from bleepstore.turns import cancel_all
-from bleepstore_metadata_raft import node_messages
-from bleepstore_metadata_raft.clock_check import ClockCheck, clock, wall_clock
-from bleepstore_metadata_raft.in_service import Service
-from bleepstore_metadata_raft.node_messages import NodeMessages
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.membership.clock_check import ClockCheck, clock, wall_clock
+from bleepstore_metadata_raft.membership.in_service import Service
+from bleepstore_metadata_raft.membership.roster import Roster
+from bleepstore_metadata_raft.replication import node_messages
+from bleepstore_metadata_raft.replication.node_messages import NodeMessages
 
 from tests.support.waiting import PATIENCE, async_wait_for
 

@@ -8,14 +8,15 @@ from typing import Any
 
 import pytest
 from bleepstore.problems import NodeStatus, Problem, Problems
-from bleepstore_metadata_raft import node_problems, other_nodes
 from bleepstore_metadata_raft.engine import RaftEngine
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.server import InternalServer
-from bleepstore_metadata_raft.log import LogStatus
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.other_nodes import OtherMembers, problem_routes
+from bleepstore_metadata_raft.log.log_contract import LogStatus
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.server import InternalServer
+from bleepstore_metadata_raft.problems import node_problems
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.status import other_nodes
+from bleepstore_metadata_raft.status.other_nodes import OtherMembers, problem_routes
 
 from tests.support.cluster.cluster_commands import cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import running

@@ -2,12 +2,12 @@
 
 import pytest
 from bleepstore.problems import NodeStatus
-from bleepstore_metadata_raft.files.node_shares import NodeShares
 from bleepstore_metadata_raft.files.placement import Placement
-from bleepstore_metadata_raft.log import LogStatus
-from bleepstore_metadata_raft.log_zones import can_spread, crowded_zone, large_zone_warnings
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.files.reports.node_shares import NodeShares
+from bleepstore_metadata_raft.log.log_contract import LogStatus
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.replication.log_zones import can_spread, crowded_zone, large_zone_warnings
 
 
 def suggested(sizes, weights=(), host="", replicas=2):

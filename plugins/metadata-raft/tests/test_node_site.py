@@ -3,8 +3,8 @@
 import json
 
 import pytest
-from bleepstore_metadata_raft.node_site import Site
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 SITE = Site(3, "rack-1")

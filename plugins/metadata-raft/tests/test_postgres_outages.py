@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 import pytest
-from bleepstore_metadata_raft import postgres_log
-from bleepstore_metadata_raft.log import Log, LogUnavailable
-from bleepstore_metadata_raft.postgres_connection import hosts_of
-from bleepstore_metadata_raft.postgres_log import PostgresLog
+from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
+from bleepstore_metadata_raft.log.postgres import postgres_log
+from bleepstore_metadata_raft.log.postgres.postgres_connection import hosts_of
+from bleepstore_metadata_raft.log.postgres.postgres_log import PostgresLog
 
 from tests.support.cluster.pgbouncer_process import pgbouncer
 from tests.support.cluster.postgres_pair import PostgresPair

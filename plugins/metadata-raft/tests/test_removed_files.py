@@ -7,12 +7,13 @@ import pytest
 from bleepstore.metadata import MetadataFailed
 from bleepstore.sqlite import directory_locks
 from bleepstore.terminal import CommandFailed
-from bleepstore_metadata_raft import damaged_database, nats_server
 from bleepstore_metadata_raft.cli.leave import stopped_node
-from bleepstore_metadata_raft.damaged_database import DatabaseRepair, open_or_set_aside
-from bleepstore_metadata_raft.log_role import log_folder
-from bleepstore_metadata_raft.metadata_copy import remove_copies
-from bleepstore_metadata_raft.node_identity import drain_path, removal_path
+from bleepstore_metadata_raft.log.nats import nats_server
+from bleepstore_metadata_raft.membership.node_identity import drain_path, removal_path
+from bleepstore_metadata_raft.replication.log_role import log_folder
+from bleepstore_metadata_raft.startup import damaged_database
+from bleepstore_metadata_raft.startup.damaged_database import DatabaseRepair, open_or_set_aside
+from bleepstore_metadata_raft.startup.metadata_copy import remove_copies
 
 pytestmark = pytest.mark.anyio
 IN_USE = {"metadata.db", "metadata.db-wal"}

@@ -5,10 +5,10 @@ import sqlite3
 
 import pytest
 from bleepstore.sqlite.schema import open_writer
-from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.log_entry import Entry
-from bleepstore_metadata_raft.metadata_copy import keep_replaced, remove_copies
-from bleepstore_metadata_raft.replica import CopyTooOld, Diverged, OtherStore, Replica
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.log.log_entry import Entry
+from bleepstore_metadata_raft.replication.replica import CopyTooOld, Diverged, OtherStore, Replica
+from bleepstore_metadata_raft.startup.metadata_copy import keep_replaced, remove_copies
 
 from tests.support.synced_files import SyncedFiles
 

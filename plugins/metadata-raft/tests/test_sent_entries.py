@@ -1,7 +1,7 @@
 """The cache of entries that were sent to the nodes."""
 
-from bleepstore_metadata_raft import sent_entries
-from bleepstore_metadata_raft.sent_entries import SentEntries
+from bleepstore_metadata_raft.log.nats import sent_entries
+from bleepstore_metadata_raft.log.nats.sent_entries import SentEntries
 
 
 def test_sent_entries_are_returned_in_log_order_up_to_first_gap() -> None:

@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator
 
 import pytest
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft.internal_http import client as client_module
-from bleepstore_metadata_raft.internal_http import connection as connection_module
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.server import Incoming, InternalServer
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http import client as client_module
+from bleepstore_metadata_raft.network.internal_http import connection as connection_module
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.server import Incoming, InternalServer
 
 from tests.support.waiting import async_wait_for
 

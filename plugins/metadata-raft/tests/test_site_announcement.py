@@ -2,10 +2,10 @@
 
 from types import SimpleNamespace
 
-from bleepstore_metadata_raft.level_agreement import LevelAgreement
-from bleepstore_metadata_raft.node_site import SITE_LEVEL, Site
-from bleepstore_metadata_raft.roster import Roster
-from bleepstore_metadata_raft.site_announcement import SiteAnnouncement
+from bleepstore_metadata_raft.membership.node_site import SITE_LEVEL, Site
+from bleepstore_metadata_raft.membership.roster import Roster
+from bleepstore_metadata_raft.replication.level_agreement import LevelAgreement
+from bleepstore_metadata_raft.replication.site_announcement import SiteAnnouncement
 
 
 def test_zone_waits_after_the_raise_of_the_level_until_the_roster_has_it():

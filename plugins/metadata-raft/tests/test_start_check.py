@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft.internal_http.faults import OtherSecret
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.node_identity import Identity
-from bleepstore_metadata_raft.start_check import StartCheck
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.membership.node_identity import Identity
+from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret
+from bleepstore_metadata_raft.startup.start_check import StartCheck
 
 pytestmark = pytest.mark.anyio
 ME = Identity("me", "disk")

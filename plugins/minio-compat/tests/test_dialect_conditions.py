@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from bleepstore.access import ANONYMOUS, Account, AclRight, Identity, Permission, Scope, User
-from bleepstore.auth.policies.policy_conditions import read_conditions
+from bleepstore.auth.policies.conditions.policy_conditions import read_conditions
 from bleepstore.auth.policies.user_policy import read_user_policy
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 import pytest
 from bleepstore.app.application import open_store
-from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.exchange import Services
 from bleepstore.metadata import ObjectRecord
 from bleepstore.plugin import StorageSpec, hookimpl

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from bleepstore.app import create_app
 from bleepstore.app.application import App, open_store
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.cli.main import main
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore.sqlite import engine

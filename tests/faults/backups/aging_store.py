@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 from bleepstore._time_units import DAY
 from bleepstore.cli.main import main
-from bleepstore_backup.targets import run
 from bleepstore_backup.targets.files import Listed, TargetFiles
+from bleepstore_backup.targets.saving import run
 from bleepstore_backup.targets.upkeep import after_run
 
 from tests.faults.backups.saved_store import SavedStore

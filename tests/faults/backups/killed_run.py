@@ -83,8 +83,8 @@ def _watch_requests(happens: Callable[[str], None]) -> None:
 
 def travel(days: int, old_files: Collection[str]) -> None:
     """The command runs that many days later. At the target, these files are older than a day."""
-    from bleepstore_backup.targets import run
     from bleepstore_backup.targets.files import Listed, TargetFiles
+    from bleepstore_backup.targets.saving import run
     from bleepstore_backup.targets.upkeep import after_run
 
     listing = TargetFiles.listing

@@ -23,7 +23,7 @@ OBJECTS = FILES | MORE | {"photos/too-large-for-a-batch": content(1_100_000)}
 BLOBS = len(OBJECTS) - 1
 KILL = """
 from bleepstore_backup import blobs
-from bleepstore_backup.targets import sending
+from bleepstore_backup.targets.saving import sending
 from tests.faults.backups import killed_run
 blobs.AT_ONCE = sending.AT_ONCE = 1  # the log would lack the last change of another thread
 killed_run.arm([{step!r}])

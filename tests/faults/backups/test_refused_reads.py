@@ -8,7 +8,7 @@ import pytest
 from bleepstore.problems import Problems
 from bleepstore.storage import AccessRefused, Unavailable
 from bleepstore_backend_files.backend import FilesBackend
-from bleepstore_backend_files.backup_target import FilesBackupTarget
+from bleepstore_backend_files.backups.backup_target import FilesBackupTarget
 from bleepstore_backup import blobs, read_retries
 
 from tests.faults.backups.saved_blobs import MORE, saved_file

@@ -12,7 +12,7 @@ from tests.support.encryption import key_file
 
 BEFORE_DATABASE = """
 import os
-from bleepstore_backup.restore import NewStore
+from bleepstore_backup.restores.restore import NewStore
 NewStore.put_database = lambda *_: os._exit(9)
 """
 WITHIN_BLOB = """
@@ -23,7 +23,7 @@ LocalStaged._publish = lambda *_: os._exit(9)
 BEFORE_BLOBS = """
 import os
 from bleepstore_backup import read_retries
-from bleepstore_backup.targets.downloading import PointCopy
+from bleepstore_backup.targets.restores.downloading import PointCopy
 read_retries.RETRY_TIME = 0.1
 run = PointCopy.run
 async def changed(self):

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
-from bleepstore_backup.targets import run
+from bleepstore_backup.targets.saving import run
 
 from tests.faults.backups.aging_store import AgingStore
 from tests.faults.backups.saved_store import FILES

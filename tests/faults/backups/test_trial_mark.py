@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 from bleepstore.app.application import create_app
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.plugin import API_VERSION, hookimpl
 from bleepstore.settings import Settings
 from bleepstore.sqlite.files.trial_mark import is_trial

@@ -1,7 +1,8 @@
 """A run reads an unchanged database once, and never takes a changed or damaged one for it."""
 
 import pytest
-from bleepstore_backup.targets import backup_command, run
+from bleepstore_backup.targets import backup_command
+from bleepstore_backup.targets.saving import run
 
 from tests.faults.backups.aging_store import change
 from tests.support.encryption import key_file

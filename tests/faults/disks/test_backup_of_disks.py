@@ -26,7 +26,7 @@ def refuse(*_):
 pathlib.Path.hardlink_to = refuse
 """
 MOVE_DURING_COPY = """
-from bleepstore_backup import copy_from_disks
+from bleepstore_backup.saving import copy_from_disks
 copy_from_disks.PIECE, read_piece = 65536, copy_from_disks._read_piece
 def read_and_move(path, at):
     piece = read_piece(path, at)

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 
 PART = content("part", 5 * 1024 * 1024)
 DELETE_BEFORE_COPY = """
-from bleepstore_backup import copy_to_disks
+from bleepstore_backup.restores import copy_to_disks
 from tests.support.wire.s3_client import S3Client
 copy = copy_to_disks.copy_blob
 async def delete_and_copy(*arguments):

@@ -168,16 +168,16 @@ module.{function} = lambda *arguments, **options: None
 
 
 FOLDER_UNSYNCED = {
-    "the bytes of a file": _unsynced("writing", "sync_file"),
-    "the name of a file": _unsynced("writing", "sync_open_folder"),
-    "the names of its folders": _unsynced("writing", "sync_folders"),
-    "the bytes of a part": _unsynced("uploads", "sync_file"),
-    "the name of a part": _unsynced("uploads", "sync_open_folder"),
-    "the name of an upload": _unsynced("uploads", "sync_folders"),
-    "a rename": _unsynced("renaming", "sync_open_folder"),
-    "the new name of a file": _unsynced("exclusive_rename", "sync_open_folder"),
+    "the bytes of a file": _unsynced("changes.writing", "sync_file"),
+    "the name of a file": _unsynced("changes.writing", "sync_open_folder"),
+    "the names of its folders": _unsynced("changes.writing", "sync_folders"),
+    "the bytes of a part": _unsynced("changes.uploads", "sync_file"),
+    "the name of a part": _unsynced("changes.uploads", "sync_open_folder"),
+    "the name of an upload": _unsynced("changes.uploads", "sync_folders"),
+    "a rename": _unsynced("changes.renaming", "sync_open_folder"),
+    "the new name of a file": _unsynced("changes.exclusive_rename", "sync_open_folder"),
     "a delete": _unsynced("folder", "sync_open_folder"),
-    "a new bucket": _unsynced("buckets", "sync_folders"),
-    "a deleted bucket": _unsynced("buckets", "sync_open_folder"),
+    "a new bucket": _unsynced("changes.buckets", "sync_folders"),
+    "a deleted bucket": _unsynced("changes.buckets", "sync_open_folder"),
 }
 """Each of these servers lacks one sync of the backend ``files``."""

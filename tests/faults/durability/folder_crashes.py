@@ -54,7 +54,7 @@ if "COUNTDOWN" in os.environ:
     for name in ("write", "fsync", "fdatasync", "mkdir", "link", "rename", "unlink", "rmdir"):
         setattr(os, name, counted(getattr(os, name)))
 else:
-    bleepstore_backend_files.drafts.GRACE = 0
+    bleepstore_backend_files.safe_access.drafts.GRACE = 0
 """
 """While the file COUNTDOWN exists, each point before and after a change takes a byte. The last one kills.
 

@@ -16,18 +16,18 @@ from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import Lost, S3Client
 
 WITH_FLAG = """
-from bleepstore_backend_files import exclusive_rename
+from bleepstore_backend_files.changes import exclusive_rename
 
 if "COUNTDOWN" in os.environ:
     exclusive_rename._rename_with_flag = counted(exclusive_rename._rename_with_flag)
 """
 WITH_LINKS = """
-from bleepstore_backend_files import exclusive_rename
+from bleepstore_backend_files.changes import exclusive_rename
 
 exclusive_rename._function = None
 """
 WITH_COPY = """
-from bleepstore_backend_files import renaming
+from bleepstore_backend_files.changes import renaming
 
 renaming.rename = lambda *arguments: None
 """

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from bleepstore.app.hooks import StartFailed
+from bleepstore.app.plugins.hooks import StartFailed
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.upkeep.cleanup import AbandonedWrites, expire_uploads, remove_garbage
 from bleepstore_features.lifecycle.task import Lifecycle

@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 from bleepstore.app import application, create_app
 from bleepstore.app.background import BackgroundRunner
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.client import AsgiTransport, Client
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, MetadataSettings, Settings, StorageSettings

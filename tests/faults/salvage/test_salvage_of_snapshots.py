@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 from bleepstore.metadata import Encryption
-from bleepstore.s3.replica_protocol import REPLICA
+from bleepstore.s3.other_servers.replica_protocol import REPLICA
 from bleepstore_upkeep.keys.rekey_command import Rekey
 
 from tests.faults.salvage.database_damage import all_rows, change, leaves_of, root_page, zero_page

@@ -5,7 +5,7 @@ import logging
 import os
 
 import pytest
-from bleepstore.app.quota_report import report_full_quotas
+from bleepstore.app.provisioning.quota_report import report_full_quotas
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import SetDialect, SetQuota
 from bleepstore.upkeep.damaged_objects import resolve_replaced

@@ -4,7 +4,7 @@ If a name in ``plugins.disabled`` no longer covered lifecycle, objects would exp
 """
 
 import pytest
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 
 OF_THE_CORE = [
     *("access_log", "admin", "analytics", "auth", "cli", "inventory", "jobs", "keys", "lifecycle"),

@@ -22,9 +22,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from bleepstore_metadata_raft import nats_server
-from bleepstore_metadata_raft.log import LogTruncated, LogUnavailable
-from bleepstore_metadata_raft.nats_log import NatsLog
+from bleepstore_metadata_raft.log.log_contract import LogTruncated, LogUnavailable
+from bleepstore_metadata_raft.log.nats import nats_server
+from bleepstore_metadata_raft.log.nats.nats_log import NatsLog
 
 from tests.faults.durability.disk_log import Entry, Kind
 from tests.faults.durability.power_cut import Chance, Disk, Journal

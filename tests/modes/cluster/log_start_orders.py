@@ -12,10 +12,10 @@ from signal import SIGCONT, SIGSTOP
 
 import asyncpg
 import pytest
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.log_recovery import ask_position
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.startup.log_recovery import ask_position
 
 from tests.modes.cluster.log_damage import block_sizes, cut_blocks, flip_bit, log_folder
 from tests.modes.cluster.shortened_log import (

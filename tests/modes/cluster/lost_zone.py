@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.settings import Secret
-from bleepstore_metadata_raft.log_kinds import meta_group
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.startup.log_kinds import meta_group
 
 from tests.support.cluster.cluster_commands import PATIENCE, node_id, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, running

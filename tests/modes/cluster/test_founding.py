@@ -209,7 +209,7 @@ def test_slow_node_with_data_defines_the_store(tmp_path, count):
 
 SLOW_PROPOSAL = """
 import asyncio
-from bleepstore_metadata_raft.writer import LogWriter
+from bleepstore_metadata_raft.replication.writer import LogWriter
 async def propose_late(self, propose=LogWriter._propose_store):
     await self.check.confirmed()
     await asyncio.sleep(2)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from bleepstore_metadata_raft import nats_server
+from bleepstore_metadata_raft.log.nats import nats_server
 
 from tests.modes.cluster.log_power_cuts import cut
 from tests.support.runs.chance import rounds

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore_metadata_raft.nats_connection import refuses_password
-from bleepstore_metadata_raft.nats_server import USER
-from bleepstore_metadata_raft.nats_tls import NatsTls
+from bleepstore_metadata_raft.log.nats.nats_connection import refuses_password
+from bleepstore_metadata_raft.log.nats.nats_server import USER
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 
 from tests.support.cluster.named_hosts import (

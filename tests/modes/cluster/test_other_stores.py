@@ -6,10 +6,10 @@ from functools import partial
 
 import pytest
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.metadata_copy import fetch_copy
-from bleepstore_metadata_raft.stored_node import is_own_store
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.replication.stored_node import is_own_store
+from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy
 
 from tests.support.cluster.cluster_commands import wait_for_kind
 from tests.support.cluster.cluster_nodes import client
@@ -147,7 +147,7 @@ def test_new_nodes_found_no_store_beside_a_member_that_is_still_starting(tmp_pat
 
 SLOW_START = """
 import asyncio, os
-from bleepstore_metadata_raft.writer import LogWriter
+from bleepstore_metadata_raft.replication.writer import LogWriter
 async def join_late(self, joined=LogWriter.joined):
     await self._messages.connected.wait()
     print("at the gate", flush=True)

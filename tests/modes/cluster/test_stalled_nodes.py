@@ -18,7 +18,10 @@ from tests.support.wire.s3_client import S3Client
 pytestmark = pytest.mark.system
 
 LONG_PROBATION = """
-from bleepstore_metadata_raft import in_service
+try:
+    from bleepstore_metadata_raft.membership import in_service
+except ImportError:  # an earlier release
+    from bleepstore_metadata_raft import in_service
 in_service.PROBATION = (3_600_000, 3_600_000)
 """
 """A prelude. One stall has the effect of many, and a write that waits for the probation never succeeds."""

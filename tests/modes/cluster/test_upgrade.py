@@ -19,9 +19,9 @@ from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.integrity import DAMAGED_METADATA, damaged_metadata, find_damage
 from bleepstore.sqlite.schema import connect
 from bleepstore_backend_local.blobs.label_attribute import read_label
-from bleepstore_metadata_raft import node_messages
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.replication import node_messages
 
 from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic

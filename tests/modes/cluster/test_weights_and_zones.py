@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 from bleepstore_metadata_raft.files.placement import Placement
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.membership.node_site import Site
 
 from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green

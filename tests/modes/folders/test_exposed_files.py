@@ -135,7 +135,9 @@ def test_package_of_editable_finder_is_refused(start, monkeypatch, tmp_path):
 
 def test_bind_mount_of_bucket_is_refused(start, monkeypatch, tmp_path):
     table = f"1 0 8:1 / / rw\n2 1 8:1 {tmp_path}/share/tools {tmp_path}/state rw\n"
-    monkeypatch.setattr("bleepstore.config.exposed_files.MOUNTS", write(tmp_path / "mounts", table.encode()))
+    monkeypatch.setattr(
+        "bleepstore.config.served_folders.exposed_files.MOUNTS", write(tmp_path / "mounts", table.encode())
+    )
     assert "the data directory is inside" in start()
 
 

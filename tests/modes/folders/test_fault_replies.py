@@ -9,7 +9,8 @@ from tests.support.wire.signed_wire import Wire
 
 FAULTY = """
 import ctypes, errno, os
-from bleepstore_backend_files import folder, writing
+from bleepstore_backend_files import folder
+from bleepstore_backend_files.changes import writing
 
 if os.geteuid() == 0:  # without capabilities, the modes of files also apply to root
     assert ctypes.CDLL(None).capset((ctypes.c_uint32 * 2)(0x20080522, 0), (ctypes.c_uint32 * 6)()) == 0

@@ -4,7 +4,7 @@ from tests.modes.folders.folder_server import share_of, write
 from tests.modes.folders.unscanned import WITHOUT_SCANS, started
 
 MOUNTS_AFTER_LOOKUP = """
-from bleepstore_backend_files.mounts import Mounts
+from bleepstore_backend_files.safe_access.mounts import Mounts
 
 def require(self, path=(), original=Mounts.require):
     share = self._root.path
@@ -15,7 +15,7 @@ def require(self, path=(), original=Mounts.require):
 Mounts.require = require
 """
 MOVES_BEFORE_SYNC = """
-from bleepstore_backend_files import writing
+from bleepstore_backend_files.changes import writing
 
 def sync_folders(root, path, original=writing.sync_folders):
     (root / path[0] / "old").rename(root / path[0] / "new")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import boto3
 import pytest
-from bleepstore.config.folder_layout import bucket_name_for
+from bleepstore.config.served_folders.folder_layout import bucket_name_for
 from bleepstore.testing import Server
 from botocore.exceptions import ClientError
 

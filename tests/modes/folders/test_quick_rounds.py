@@ -15,7 +15,7 @@ from tests.support.runs.chance import SEED, rounds
 STEPS = """
 import asyncio, pathlib
 from bleepstore_upkeep.rescanning import quick_rounds
-from bleepstore_backend_files import watching
+from bleepstore_backend_files.lookups import watching
 
 scanner.SLOW_ROUND, scan_round.STABLE_AGE, watching.PART, watching.PAGE = 0, 10**9, 3, 50
 quick_rounds.SPARE_ROWS = 1

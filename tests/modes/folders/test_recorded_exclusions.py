@@ -7,7 +7,7 @@ import shlex
 import pytest
 from bleepstore.app import create_app
 from bleepstore.cli.main import main
-from bleepstore.config.recorded_exclusions import exclusion_lines
+from bleepstore.config.served_folders.recorded_exclusions import exclusion_lines
 from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, Settings, StorageSettings
 from bleepstore_backend_files.settings import FilesSettings

@@ -7,7 +7,7 @@ import shutil
 from contextlib import suppress
 
 import pytest
-from bleepstore_backend_files.states import token_of
+from bleepstore_backend_files.single_files.states import token_of
 
 from tests.modes.folders.folder_server import folder_server, new_folder, share_of, write
 from tests.modes.folders.scanned import HELD_SCANS, QUICK_ROUNDS, WITHOUT_PRIVILEGES, listed, md5

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.config.served_folder import check_store
+from bleepstore.config.served_folders.served_folder import check_store
 from bleepstore.settings import ConfigError, Settings, StorageSettings
 from bleepstore.sqlite import directory_locks
 from bleepstore_backend_files.settings import FilesSettings
@@ -156,7 +156,7 @@ async def test_worker_accepts_the_database_that_another_worker_is_creating(here,
 
 
 WRAPPER = """
-from bleepstore.app.hooks import Hooks
+from bleepstore.app.plugins.hooks import Hooks
 from bleepstore.storage.forwarding import ForwardingBackend
 
 def with_wrapper(self, name, *arguments, original=Hooks.all, **options):

@@ -33,7 +33,7 @@ def store(tmp_path):
 @pytest.fixture(scope="module")
 def one_plugin_search():
     """Commands in the process of the tests read the installed distributions only once: Wine is slow at it."""
-    from bleepstore.app import discovery
+    from bleepstore.app.plugins import discovery
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(discovery, "entry_points", functools.cache(discovery.entry_points))

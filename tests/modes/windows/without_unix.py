@@ -58,7 +58,7 @@ def main(packages: list[str]) -> None:
                 importlib.import_module(name)
             except Exception as error:
                 failures[name] = repr(error)
-    from bleepstore.app.discovery import discover, installed_plugins
+    from bleepstore.app.plugins.discovery import discover, installed_plugins
 
     points = [point for point in installed_plugins() if point.module.partition(".")[0] in packages]
     problems = discover(found=points, lenient=True).problems

@@ -10,9 +10,9 @@ import ifaddr
 import pytest
 from bleepstore.server.sockets import PortInUse, bind
 from bleepstore.testing import Server
-from bleepstore_metadata_raft import nats_server
 from bleepstore_metadata_raft.cli.dev import _free_ports
-from bleepstore_metadata_raft.internal_http.server import InternalServer
+from bleepstore_metadata_raft.log.nats import nats_server
+from bleepstore_metadata_raft.network.internal_http.server import InternalServer
 
 from tests.protocol.connections.test_ipv6 import has_loopback
 from tests.support.commands import run_command

@@ -13,7 +13,7 @@ from bleepstore.client.s3 import _unicode
 from bleepstore.http.wildcards import Wildcard
 from bleepstore.metadata.search import key_matcher
 from bleepstore.metadata.word_search import read_words
-from bleepstore.s3.cors_headers import Patterns
+from bleepstore.s3.headers.cors_headers import Patterns
 from bleepstore_backend_files.exclusion import Exclusion, compiled
 from bleepstore_select.formats.csv_quotes import QuoteCheck
 from bleepstore_select.query_error import QueryError
@@ -28,7 +28,7 @@ WITHOUT_CLIENT_TEXT = (
     "bleepstore.config.",
     "bleepstore.settings.",
     "bleepstore.objects.encryption.root_keys:_NAME",
-    "bleepstore_backup.destination:REMOTE",
+    "bleepstore_backup.saving.destination:REMOTE",
     "bleepstore_minio_compat.start.",
     # Our own messages and pages, and the helpers for tests.
     "bleepstore.monitoring.backup_targets:take_over_remedy",
@@ -53,7 +53,7 @@ BUILT_AT_RUN_TIME = {
     "bleepstore_transfer.bucket_settings:renamed",
     # Matched only at the start of a text, and no two repetitions can read the same characters.
     "bleepstore.admin.routes:_admin_route",
-    "bleepstore.app.features_in_use:_use",
+    "bleepstore.app.plugins.features_in_use:_use",
     "bleepstore.s3.control:_job_row",
     "bleepstore_console.policies.explanations:_deciding_line",
     "bleepstore_features.jobs.operations.calls:_row",

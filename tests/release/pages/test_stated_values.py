@@ -35,7 +35,7 @@ FIXED_LIMITS = {
         "bleepstore.s3.bucket.identified_configurations.MAX_CONFIGURATIONS"
     ),
     "keys per DeleteObjects request": "bleepstore.s3.object.delete.MAX_KEYS",
-    "POST form fields that precede the file": "bleepstore.http.forms.MAX_FIELD_BYTES",
+    "POST form fields that precede the file": "bleepstore.http.bodies.forms.MAX_FIELD_BYTES",
     "presigned URL expiration (Signature Version 4), in seconds": ("bleepstore.auth.signatures.sigv4.WEEK"),
     "recorded requests": "bleepstore_testing.rehearsal.request_log.CAPACITY",
     "faults and holds": "bleepstore_testing.rehearsal.faults.fault_calls.MAX_FAULTS",

@@ -1,4 +1,4 @@
-"""Each built-in name has the version of the first release that took it (``app/built_in_names.py``)."""
+"""Each built-in name has the version of the first release that took it (``built_in_names.py``)."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import json
 from typing import Any
 
 import pytest
-from bleepstore.app.built_in_names import ADDED, PACKAGES, added_in
-from bleepstore.app.name_claims import CLAIMS
+from bleepstore.app.plugins.built_in_names import ADDED, PACKAGES, added_in
+from bleepstore.app.plugins.name_claims import CLAIMS
 from bleepstore.plugin import API_VERSION
 
 from tests.release.releases.built_in_names import CLOSED_KINDS, FOLDER, HOOKS, current_names, names_of_code
@@ -52,7 +52,7 @@ def test_each_built_in_name_has_the_version_of_its_first_release():
     """A row without a handler takes no name."""
     unlisted = {"unimplemented operation", *CLOSED_KINDS}
     lines = mistakes({pair for pair in pairs(current_names()) if pair[0] not in unlisted})
-    assert not lines, "\n".join(["change app/built_in_names.py:", *lines])
+    assert not lines, "\n".join(["change app/plugins/built_in_names.py:", *lines])
 
 
 @pytest.mark.parametrize(

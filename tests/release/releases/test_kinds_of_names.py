@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bleepstore import admin_calls, dialects, hookspecs, imports, notifications, plugin
-from bleepstore.app.features_in_use import DOCUMENTS
+from bleepstore.app.plugins.features_in_use import DOCUMENTS
 from bleepstore.metadata.commands.command_base import LEVELS
 from bleepstore.optional.parts import PARTS
 from bleepstore.sqlite.salvaging.bucket_repair import MARKS

@@ -22,11 +22,12 @@ import httpx
 import pytest
 from bleepstore.access import Scope
 from bleepstore.admin_calls import CallSpec
-from bleepstore.app import create_app, discovery
-from bleepstore.app.admin_call_names import choose_calls
-from bleepstore.app.discovery import Plugins, discover
-from bleepstore.app.hooks import Hooks
-from bleepstore.app.name_claims import CLAIMS
+from bleepstore.app import create_app
+from bleepstore.app.plugins import discovery
+from bleepstore.app.plugins.admin_call_names import choose_calls
+from bleepstore.app.plugins.discovery import Plugins, discover
+from bleepstore.app.plugins.hooks import Hooks
+from bleepstore.app.plugins.name_claims import CLAIMS
 from bleepstore.cli.main import main, parser_of
 from bleepstore.config.loader import Choices, load
 from bleepstore.config.tree import SettingsTree
@@ -36,7 +37,7 @@ from bleepstore.metrics import MetricFamily
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 from bleepstore.plugin import BackgroundTask, CommandSpec, ListingSpec, ProblemCheck, SectionSpec, hookimpl
 from bleepstore.problems import Problem
-from bleepstore.s3.foreign_names import KNOWN_PARAMETERS, PARAMETERS
+from bleepstore.s3.other_servers.foreign_names import KNOWN_PARAMETERS, PARAMETERS
 from bleepstore.s3.router import OperationTable, row
 from bleepstore.settings import MetadataSettings, Settings
 from bleepstore_admin.metrics import metric_versions

@@ -6,7 +6,7 @@ import runpy
 from pathlib import Path
 
 from bleepstore_metadata_raft.files.placement import Placement
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.membership.node_site import Site
 
 from tests.support.releases.commit_code import sources_of
 from tests.support.releases.release_code import environment_of

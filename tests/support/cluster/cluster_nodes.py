@@ -20,11 +20,11 @@ from bleepstore.sqlite.checksums.verification import find_damaged_rows
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
-from bleepstore_metadata_raft.cluster_status import cluster_status
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.tls import client_context
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.tls import client_context
 from bleepstore_metadata_raft.settings import TlsSettings
+from bleepstore_metadata_raft.status.cluster_status import cluster_status
 
 from tests.support.cluster import planted_faults, shifted_clock
 from tests.support.cluster.node_disk import NodeDisk

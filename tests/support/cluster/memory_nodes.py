@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from bleepstore.sqlite import schema
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft.clock_check import clock
 from bleepstore_metadata_raft.engine import RaftEngine
+from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 from tests.support.waiting import async_wait_for

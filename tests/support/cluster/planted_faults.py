@@ -13,14 +13,14 @@ from bleepstore.metadata.commands import Command, CommitObject
 from bleepstore.plugin import hookimpl
 from bleepstore.storage import Blob
 from bleepstore_metadata_raft.engine import RaftEngine
-from bleepstore_metadata_raft.files import repair_schedule
-from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.follower import Follower
-from bleepstore_metadata_raft.in_service import Service
-from bleepstore_metadata_raft.log_entry import Entry
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.replica import Applied, Replica
+from bleepstore_metadata_raft.files.repair import repair_schedule
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.log.log_entry import Entry
+from bleepstore_metadata_raft.membership.in_service import Service
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.replication.follower import Follower
+from bleepstore_metadata_raft.replication.replica import Applied, Replica
 
 VARIABLE = "PLANTED_FAULT"
 

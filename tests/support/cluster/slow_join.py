@@ -7,7 +7,9 @@ import shutil
 from pathlib import Path
 from typing import Any
 
-from bleepstore_metadata_raft import engine, follower, log_holds, log_retention, metadata_copy
+from bleepstore_metadata_raft import engine
+from bleepstore_metadata_raft.replication import follower, log_holds, log_retention
+from bleepstore_metadata_raft.startup import metadata_copy
 
 NEARLY_FULL = "nearly-full"
 """While this file exists, one percent of the node's disk is free."""

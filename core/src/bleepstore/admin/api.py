@@ -22,12 +22,12 @@ from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.auth.signatures.signers import renewed_identity
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation, Reply, Services
+from bleepstore.http.bodies.request_body import Receive, RequestBody
 from bleepstore.http.entrance import Service, new_exchange, read_head
 from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive, RequestBody
 from bleepstore.metadata import (
     BucketRecord,
     MetadataBusy,

@@ -11,8 +11,8 @@ from bleepstore.admin.call_registry import CallRegistry, FirstCalls
 from bleepstore.admin.readiness import Readiness
 from bleepstore.errors import RETRY_AFTER
 from bleepstore.exchange import AsgiApplication, Services
+from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
 
 ADMIN_PATH = "/_bleepstore/v1/"

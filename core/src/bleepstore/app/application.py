@@ -20,11 +20,6 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.background import BackgroundRunner, with_distinct_names
-from bleepstore.app.configured_users import user_provisioning
-from bleepstore.app.discovery import Plugins, discover
-from bleepstore.app.hook_results import one_line
-from bleepstore.app.hooks import Hooks
-from bleepstore.app.hooks import StartFailed as StartFailed
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
 from bleepstore.app.needed_plugins import check_needed_plugins
 from bleepstore.app.new_store import (
@@ -35,11 +30,21 @@ from bleepstore.app.new_store import (
     with_recorded_exclusions,
 )
 from bleepstore.app.other_servers import OtherServer
-from bleepstore.app.plugin_apis import plugin_apis
-from bleepstore.app.plugin_manager import Manager, Replacement
-from bleepstore.app.plugin_routes import plugin_routes
-from bleepstore.app.provisioning import check_buckets, provision, provision_unless_full, warn_of_keys
-from bleepstore.app.quota_report import report_full_quotas
+from bleepstore.app.plugins.discovery import Plugins, discover
+from bleepstore.app.plugins.hook_results import one_line
+from bleepstore.app.plugins.hooks import Hooks
+from bleepstore.app.plugins.hooks import StartFailed as StartFailed
+from bleepstore.app.plugins.plugin_apis import plugin_apis
+from bleepstore.app.plugins.plugin_manager import Manager, Replacement
+from bleepstore.app.plugins.plugin_routes import plugin_routes
+from bleepstore.app.provisioning.configured_buckets import (
+    check_buckets,
+    provision,
+    provision_unless_full,
+    warn_of_keys,
+)
+from bleepstore.app.provisioning.configured_users import user_provisioning
+from bleepstore.app.provisioning.quota_report import report_full_quotas
 from bleepstore.app.routing import SERVER_PATHS, Routing
 from bleepstore.app.settings_warnings import ExposedSecrets, removed_part_warnings, settings_warnings
 from bleepstore.app.store_for_tests import check_engines_for_tests, start_for_tests
@@ -53,10 +58,10 @@ from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import is_trial
 from bleepstore.config.data_directory import CLOUDS, check_system, placed
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
+from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.identifiers import random_digits
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive
 from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore.kms import KeyProvider, KeyUnavailable
 from bleepstore.metadata import (
@@ -85,8 +90,8 @@ from bleepstore.plugin import (
     StorageSpec,
 )
 from bleepstore.problems import Problems
-from bleepstore.s3.cors_headers import allows_origin
 from bleepstore.s3.entry import S3Entry
+from bleepstore.s3.headers.cors_headers import allows_origin
 from bleepstore.s3.router import OperationTable, RouteConflict
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import StorageBackend, StorageFault, StoreMismatch
@@ -281,7 +286,7 @@ class App:
     async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
         """Log the names that plugins share. Raises StartFailed if one replaces a feature that is in use."""
         if replacements:
-            from bleepstore.app.features_in_use import refusal
+            from bleepstore.app.plugins.features_in_use import refusal
 
             if reason := await refusal(self.services.metadata, replacements):
                 raise StartFailed(reason)
@@ -569,7 +574,7 @@ class App:
             if self.storage is None and is_trial(Path(path)):
                 self._configured = self._settings = self._hooks.begin_trial(self._configured, Path(path))
             if serves and self._settings.storage.backend == "files":
-                from bleepstore.config.exposed_files import check_start
+                from bleepstore.config.served_folders.exposed_files import check_start
 
                 check_start(self._settings, Path(path))
             check_served_folder(self._settings, Path(path))

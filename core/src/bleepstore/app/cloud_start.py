@@ -13,6 +13,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
+from bleepstore.config.parsing.setting_values import COMMAND_LINE
 from bleepstore.config.served_bucket import (
     RECORD_COPY,
     ServedBucket,
@@ -22,7 +23,6 @@ from bleepstore.config.served_bucket import (
     other_place_error,
     split_url,
 )
-from bleepstore.config.setting_values import COMMAND_LINE
 from bleepstore.exchange import Services
 from bleepstore.interprocess.status_files import write_status_file
 from bleepstore.metadata import MetadataEngine, Refused
@@ -139,7 +139,7 @@ async def finish_start(services: Services) -> None:
 
 
 def _existing_data_advice(services: Services) -> str:
-    from bleepstore.config.folder_layout import bucket_name_for, with_start_options
+    from bleepstore.config.served_folders.folder_layout import bucket_name_for, with_start_options
     from bleepstore.monitoring.printed_commands import PrintedCommands
 
     settings = services.settings

@@ -15,8 +15,8 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AsgiApplication
+from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive
 from bleepstore.s3.error_replies import error_document
 from bleepstore.terminal import CommandFailed
 

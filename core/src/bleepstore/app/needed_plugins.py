@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bleepstore.app.plugin_manager import Manager
+from bleepstore.app.plugins.plugin_manager import Manager
 from bleepstore.app.store_for_tests import OPTION
 from bleepstore.config.data_directory import CLOUDS, FILES
 from bleepstore.optional.bundled_parts import REINSTALL
@@ -13,7 +13,7 @@ def check_needed_plugins(settings: Settings, manager: Manager) -> None:
     """Refuse settings that need a missing plugin. Raises ConfigError."""
     # Without scans, the listings of a served folder would be wrong.
     if settings.storage.backend == FILES and not manager.has_plugin("upkeep"):
-        from bleepstore.config.folder_layout import check_folder_settings
+        from bleepstore.config.served_folders.folder_layout import check_folder_settings
 
         check_folder_settings(settings)  # it has the message for a disabled plugin
         raise _not_installed("a served folder", "upkeep")

@@ -95,7 +95,7 @@ def with_recorded_exclusions(settings: Settings, database: Path | None, *, serve
     """The settings with the names that the store excludes from its served folder. Raises ConfigError."""
     if database is None or settings.storage.backend != FILES:
         return settings
-    from bleepstore.config.recorded_exclusions import for_command, for_server
+    from bleepstore.config.served_folders.recorded_exclusions import for_command, for_server
 
     if serves:
         return for_server(settings, database.parent)
@@ -105,7 +105,7 @@ def with_recorded_exclusions(settings: Settings, database: Path | None, *, serve
 def check_served_folder(settings: Settings, database: Path | None) -> None:
     """Check that the folder of the settings or the store can be served in this way. Raises ConfigError."""
     if database is not None and (settings.storage.backend == FILES or has_folder_record(database.parent)):
-        from bleepstore.config.folder_layout import check_served_store
+        from bleepstore.config.served_folders.folder_layout import check_served_store
 
         check_served_store(settings, database)
 
@@ -126,7 +126,7 @@ def check_served_bucket(settings: Settings, database: Path | None) -> None:
 def add_folder_advice(services: Services) -> None:
     """Let the status print the command that serves the names at the top of a served folder."""
     if services.settings.storage.backend == FILES and services.directory is not None:
-        from bleepstore.config.folder_layout import unserved_remedy
+        from bleepstore.config.served_folders.folder_layout import unserved_remedy
 
         find = partial(unserved_remedy, services.settings, services.directory)
         services.shared[FolderAdvice] = FolderAdvice(find)
@@ -158,7 +158,7 @@ def other_files_warnings(settings: Settings, database: Path) -> Iterator[str]:
     if names and (no_folders := system.not_on_windows("served folders")):
         yield f"{directory} contains other files, which this new store does not serve. {no_folders}"
     elif names:
-        from bleepstore.config.folder_layout import missing_files_hint
+        from bleepstore.config.served_folders.folder_layout import missing_files_hint
 
         yield missing_files_hint(settings, directory, names)
 

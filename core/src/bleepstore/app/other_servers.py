@@ -8,8 +8,8 @@ from __future__ import annotations
 import logging
 
 from bleepstore.exchange import AsgiApplication
+from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.reply_writer import Message, Send
-from bleepstore.http.request_body import Receive
 
 log = logging.getLogger("bleepstore")
 

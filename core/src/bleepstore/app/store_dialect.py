@@ -11,7 +11,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TypeAlias
 
-from bleepstore.app.hooks import Hooks, StartFailed
+from bleepstore.app.plugins.hooks import Hooks, StartFailed
 from bleepstore.dialects import Dialect, DialectSpec
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply, Services

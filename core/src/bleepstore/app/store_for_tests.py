@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bleepstore.app.hooks import StartFailed
+from bleepstore.app.plugins.hooks import StartFailed
 from bleepstore.config.data_directory import FILES
 from bleepstore.exchange import Stamp
 from bleepstore.metadata import MetadataEngine, Refused

@@ -10,7 +10,12 @@ from pathlib import Path
 
 from bleepstore.backups.record_texts import check_fits, check_serves_none
 from bleepstore.config.data_directory import FOLDER_RECORD, has_folder_record
-from bleepstore.config.served_folder import check_outside, folder_of_store, recorded_folder, serve_command
+from bleepstore.config.served_folders.served_folder import (
+    check_outside,
+    folder_of_store,
+    recorded_folder,
+    serve_command,
+)
 from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import printable

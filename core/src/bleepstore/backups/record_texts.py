@@ -6,15 +6,15 @@ import json
 from pathlib import Path
 
 from bleepstore.config.data_directory import FILES, FOLDER_RECORD, has_folder_record
-from bleepstore.config.exposed_files import check_places
-from bleepstore.config.served_folder import (
+from bleepstore.config.served_folders.exposed_files import check_places
+from bleepstore.config.served_folders.served_folder import (
     ServedFolder,
     configured_folder,
     folder_in,
     folder_of_store,
     recorded_folder,
 )
-from bleepstore.config.served_folder import path_below as path_below
+from bleepstore.config.served_folders.served_folder import path_below as path_below
 from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed

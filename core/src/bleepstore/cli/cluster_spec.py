@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Protocol, runtime_checkable
 
-from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.settings import Settings
 
 

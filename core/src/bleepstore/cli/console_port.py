@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from bleepstore.app.discovery import Plugins
-from bleepstore.app.plugin_manager import implementations
+from bleepstore.app.plugins.discovery import Plugins
+from bleepstore.app.plugins.plugin_manager import implementations
 from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.options import local_endpoint
 from bleepstore.config.console_address import console_address

@@ -39,9 +39,9 @@ def restore_unless_served(folder: str, arguments: Sequence[str]) -> None:
 def _names_served_folder(arguments: Sequence[str]) -> bool:
     from bleepstore.cli.main import named_configuration
     from bleepstore.config.data_directory import FILES, has_folder_record
-    from bleepstore.config.expansion import Expansion
-    from bleepstore.config.file import read_file
     from bleepstore.config.loader import find_file
+    from bleepstore.config.parsing.expansion import Expansion
+    from bleepstore.config.parsing.file import read_file
 
     options = (word.partition("=")[0] for word in arguments)
     if "serve" in arguments[:1] and any(len(name) > 3 and "--files".startswith(name) for name in options):
@@ -73,7 +73,7 @@ def drop() -> None:
 
 def warnings(settings: Settings) -> Iterator[str]:
     """Lines for the log of a server that serves a folder."""
-    from bleepstore.config.served_folder import configured_folder, path_below
+    from bleepstore.config.served_folders.served_folder import configured_folder, path_below
 
     if _current is None or _current in sys.path or (folder := configured_folder(settings)) is None:
         return

@@ -17,7 +17,7 @@ from urllib.request import HTTPSHandler, OpenerDirector, ProxyHandler, build_ope
 
 from bleepstore.cli.container import announced_url
 from bleepstore.cli.options import add_config_option, configuration, local_endpoint
-from bleepstore.config.run_file import read_run_file, server_at
+from bleepstore.config.server_records.run_file import read_run_file, server_at
 from bleepstore.http.outgoing_tls import connection_fault
 from bleepstore.secret import SecretUrl
 from bleepstore.settings import ServerSettings

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from bleepstore import __version__
 from bleepstore._values import HashableValue
-from bleepstore.app.discovery import Plugins
 from bleepstore.app.new_store import check_served_folder, other_files_warnings, with_recorded_exclusions
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
 from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.console_port import ConsolePort, bind_console
@@ -43,8 +43,8 @@ from bleepstore.config.data_directory import (
 )
 from bleepstore.config.loader import FILES as DEFAULT_FILES
 from bleepstore.config.loader import Configuration
-from bleepstore.config.run_file import run_file
-from bleepstore.config.server_address import NOTE, note_address
+from bleepstore.config.server_records.run_file import run_file
+from bleepstore.config.server_records.server_address import NOTE, note_address
 from bleepstore.interprocess import system
 from bleepstore.server import logs, startup
 from bleepstore.server.heap_trimmer import use_one_heap
@@ -181,8 +181,8 @@ def _check_backend(settings: Settings) -> None:
     # A usual start imports nothing for this check.
     if os.path.lexists(objects / STORE_ID) or not os.path.lexists(database.parent / NOTE):
         return
-    from bleepstore.config.last_server import LastServer
     from bleepstore.config.served_bucket import recorded_bucket
+    from bleepstore.config.server_records.last_server import LastServer
 
     server = LastServer(settings)
     # The store of a served bucket refuses the start itself, and names the options.
@@ -205,7 +205,7 @@ def check_exposed_files(settings: Settings, sources: Sources) -> None:
     if settings.storage.backend != FILES or (database := database_path(settings)) is None:
         return
     from bleepstore.cli import current_folder
-    from bleepstore.config.exposed_files import check_start
+    from bleepstore.config.served_folders.exposed_files import check_start
 
     current_folder.drop()
     environ = os.environ if sources.environ is None else sources.environ
@@ -251,9 +251,9 @@ def _about_folder(settings: Settings) -> tuple[Sequence[str], Sequence[str]]:
     """The warnings and the lines of the banner, if the server serves a folder."""
     if settings.storage.backend != FILES or (database := database_path(settings)) is None:
         return (), ()
-    from bleepstore.config.folder_layout import unserved_lines
-    from bleepstore.config.recorded_exclusions import exclusion_lines, lift_warnings
-    from bleepstore.config.served_folder import banner_lines, configured_folder, start_warnings
+    from bleepstore.config.served_folders.folder_layout import unserved_lines
+    from bleepstore.config.served_folders.recorded_exclusions import exclusion_lines, lift_warnings
+    from bleepstore.config.served_folders.served_folder import banner_lines, configured_folder, start_warnings
 
     if (folder := configured_folder(settings)) is None:
         return (), ()

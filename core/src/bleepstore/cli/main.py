@@ -58,7 +58,7 @@ class Parser(argparse.ArgumentParser):
 
     @property
     def is_built_in(self) -> bool:
-        from bleepstore.app.built_in_names import is_built_in
+        from bleepstore.app.plugins.built_in_names import is_built_in
 
         return self.spec is not None and is_built_in((*self.spec.actions, self.spec)[0].module)
 
@@ -258,7 +258,7 @@ def _parser_with(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> P
 
 def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
     """The commands, from as few plugins as ``given`` needs. Of two with the same name, the first counts."""
-    from bleepstore.app.discovery import installed_plugins, is_feature, permanent_commands
+    from bleepstore.app.plugins.discovery import installed_plugins, is_feature, permanent_commands
     from bleepstore.cli.plugin import plugin
 
     installed = cache(installed_plugins)  # the search reads a file of each distribution
@@ -313,15 +313,15 @@ def _replacing_commands(
     given: Sequence[str] | None, installed: Callable[[], Sequence[EntryPoint]]
 ) -> Sequence[CommandSpec]:
     """The commands and actions of earlier plugins that replace built-in ones, if ``given`` could mean one."""
-    from bleepstore.app.built_in_names import action_kind, added_in, is_built_in
+    from bleepstore.app.plugins.built_in_names import action_kind, added_in, is_built_in
     from bleepstore.plugin import OLDEST_API_VERSION, CommandSpec
 
     if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
         return ()
     if all(is_built_in(point.module) for point in installed()):
         return ()
-    from bleepstore.app.hook_results import contributions
-    from bleepstore.app.plugin_manager import Replacement
+    from bleepstore.app.plugins.hook_results import contributions
+    from bleepstore.app.plugins.plugin_manager import Replacement
     from bleepstore.cli.options import discover_plugins
 
     try:

@@ -104,7 +104,7 @@ def how_to_get(command: str) -> str:
     part = bundled or part_with("commands", command)
     if part is None:
         return ""
-    from bleepstore.app.discovery import installed_plugins
+    from bleepstore.app.plugins.discovery import installed_plugins
     from bleepstore.optional.install_command import install_command
 
     needs = f"the command {command} needs the plugin {part.name}"

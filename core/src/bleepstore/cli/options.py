@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from bleepstore.app.discovery import DiscoveryError, Plugins, discover
+from bleepstore.app.plugins.discovery import DiscoveryError, Plugins, discover
 from bleepstore.auth.regions import default_region
 from bleepstore.config.console_address import console_address
 from bleepstore.config.data_directory import (
@@ -26,8 +26,8 @@ from bleepstore.config.data_directory import (
     locate,
 )
 from bleepstore.config.loader import Choices, Configuration, Disabled, disabled_plugins, find_file, load
-from bleepstore.config.run_file import read_run_file
-from bleepstore.config.setting_values import COMMAND_LINE
+from bleepstore.config.parsing.setting_values import COMMAND_LINE
+from bleepstore.config.server_records.run_file import read_run_file
 from bleepstore.interprocess import system
 from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY, ConfigError, ServerSettings, Settings
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from bleepstore.cli.shell_keys import SigningKeys
     from bleepstore.client.blocking import BlockingClient
     from bleepstore.client.signed_client import Client
-    from bleepstore.config.last_server import LastServer
+    from bleepstore.config.server_records.last_server import LastServer
 
 
 def add_config_option(parser: ArgumentParser) -> None:
@@ -222,7 +222,7 @@ def on_store(run: Callable[[Any], int]) -> Callable[[Namespace], int]:
     """
 
     def run_on_store(options: Namespace) -> int:
-        from bleepstore.config.last_server import LastServer
+        from bleepstore.config.server_records.last_server import LastServer
         from bleepstore.server.logs import configure_command
 
         configure_command()
@@ -327,8 +327,8 @@ def _store_configuration(options: Namespace) -> tuple[Configuration, Plugins]:
         if not values:
             return loaded, plugins
         return configuration(options.config, options.directory, values, warn=False)
-    from bleepstore.config.recorded_exclusions import for_command
-    from bleepstore.config.served_folder import settings_for_commands
+    from bleepstore.config.served_folders.recorded_exclusions import for_command
+    from bleepstore.config.served_folders.served_folder import settings_for_commands
 
     values = settings_for_commands(loaded.settings, database.parent)
     loaded, plugins = configuration(options.config, options.directory, values, warn=False)
@@ -364,8 +364,8 @@ def completed(text: str, settings: Settings, options: Namespace | None = None) -
 
 def _other_endpoint(settings: Settings) -> str:
     """The address of the store's server, if the configured one could be that of another server."""
-    from bleepstore.config.run_file import server_at
-    from bleepstore.config.server_address import read_address
+    from bleepstore.config.server_records.run_file import server_at
+    from bleepstore.config.server_records.server_address import read_address
     from bleepstore.metadata._store_layout import trial_file
     from bleepstore.sqlite.directory_locks import has_writer
 

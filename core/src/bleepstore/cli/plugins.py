@@ -5,9 +5,9 @@ from __future__ import annotations
 from argparse import ArgumentParser, Namespace
 from typing import Any
 
-from bleepstore.app.built_in_names import is_built_in
-from bleepstore.app.discovery import OLD_NAMES
-from bleepstore.app.plugin_imports import renamed_imports
+from bleepstore.app.plugins.built_in_names import is_built_in
+from bleepstore.app.plugins.discovery import OLD_NAMES
+from bleepstore.app.plugins.plugin_imports import renamed_imports
 from bleepstore.cli.options import add_config_option, discover_plugins
 from bleepstore.optional.bundled_parts import REINSTALL
 from bleepstore.optional.install_command import install_command

@@ -18,7 +18,7 @@ from bleepstore.cli.options import add_store_options, discover_plugins
 from bleepstore.config.bucket_references import check_buckets
 from bleepstore.config.data_directory import CLOUDS, FILES
 from bleepstore.config.loader import disabled_plugins, find_file
-from bleepstore.config.setting_values import COMMAND_LINE, Place, bucket
+from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, bucket
 from bleepstore.config.storage_urls import read_url
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.terminal import print_result

@@ -100,7 +100,7 @@ def main() -> int:
     threading.Thread(target=_exit_with_parent, args=(parent,), daemon=True).start()
     try:
         settings = _settings(*sent)
-        from bleepstore.app.discovery import discover
+        from bleepstore.app.plugins.discovery import discover
         from bleepstore.cli.options import add_store
         from bleepstore.server.logs import configure_command
 

@@ -5,7 +5,7 @@ They need neither a store nor its engines. The checks that need the engines are 
 
 from __future__ import annotations
 
-from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.cli.cluster_spec import cluster_spec
 from bleepstore.cli.console_port import check_console_port
 from bleepstore.cli.options import check_exposure, check_workers, has_documented_keys
@@ -26,7 +26,7 @@ def check_configuration(loaded: Configuration, plugins: Plugins) -> list[str]:
     check_workers(settings)
     check_exposure(loaded)
     if settings.storage.backend == FILES:
-        from bleepstore.config.folder_layout import check_folder_settings
+        from bleepstore.config.served_folders.folder_layout import check_folder_settings
 
         check_folder_settings(settings)
     if settings.storage.backend in CLOUDS:

@@ -121,7 +121,9 @@ class _Call:
         return task
 
     async def _run(self, application: Application, scope: Message) -> None:
-        from bleepstore.http.cycle import ReplyBroken  # imports the server, which commands do not need
+        from bleepstore.http.connections.cycle import (
+            ReplyBroken,  # imports the server, which commands do not need
+        )
 
         try:
             await application(scope, self._receive, self._send)
@@ -166,7 +168,7 @@ class _Call:
             data = message.get("body", b"")
             await self.until(lambda: not (self._piece and data) or self._gone)
             if self._gone:
-                from bleepstore.http.cycle import ClientGone
+                from bleepstore.http.connections.cycle import ClientGone
 
                 raise ClientGone
             self._piece = self._piece or data

@@ -12,12 +12,12 @@ from socket import socket
 from typing import Any
 
 from bleepstore.errors import S3Error
-from bleepstore.http.body_budget import BodyBudget
-from bleepstore.http.cycle import RequestCycle, Work
+from bleepstore.http.bodies.body_budget import BodyBudget
+from bleepstore.http.connections.cycle import RequestCycle, Work
+from bleepstore.http.connections.protocol import HttpProtocol
+from bleepstore.http.connections.server_state import ServerState
+from bleepstore.http.connections.uvicorn_server import UvicornServer, protocol_options
 from bleepstore.http.outgoing_tls import load_certificate
-from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.server_state import ServerState
-from bleepstore.http.uvicorn_server import UvicornServer, protocol_options
 from bleepstore.settings import Settings
 from bleepstore.turns import MAX_TURN, in_turns
 
@@ -78,7 +78,7 @@ async def serve_pages(application: Any, sockets: Sequence[socket], settings: Set
         load_certificate(tls, certificate, settings.server.tls.key)
     server = UvicornServer(application, grace=CLOSE_TIMEOUT, tls=tls, **page_options(settings))
     if tls is not None:
-        from bleepstore.http.https_redirect import redirect_to_https, serve_both
+        from bleepstore.http.connections.https_redirect import redirect_to_https, serve_both
 
         plain = UvicornServer(redirect_to_https, grace=0, tls=None, **page_options(settings))
         await serve_both(sockets, server, plain)

@@ -1,1 +1,1 @@
-"""Reads the configuration from files, environment variables and options."""
+"""Reads the configuration from files, environment variables and options. Begin with ``loader``."""

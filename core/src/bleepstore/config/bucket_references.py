@@ -8,7 +8,7 @@ from typing import NamedTuple
 from bleepstore.access import Account
 from bleepstore.auth.policies.named_buckets import ALL, NamedBucket
 from bleepstore.auth.users.accounts import ConfiguredAccounts
-from bleepstore.config.file import KeyPath
+from bleepstore.config.parsing.file import KeyPath
 from bleepstore.errors import S3Error
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.settings import BucketSettings, ConfigError, Settings

@@ -13,8 +13,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, get_args, get_origin
 
-from bleepstore.config.file import COMMENT_LINES, KeyPath, read_text
-from bleepstore.config.setting_values import Place, RawValue
+from bleepstore.config.parsing.file import COMMENT_LINES, KeyPath, read_text
+from bleepstore.config.parsing.setting_values import Place, RawValue
 from bleepstore.config.tree import USER_SETTINGS
 from bleepstore.secret import Secret
 from bleepstore.settings import ConfigError

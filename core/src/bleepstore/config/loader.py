@@ -19,10 +19,10 @@ from bleepstore._values import HashableValue
 from bleepstore.config.bucket_references import check_bucket_references
 from bleepstore.config.data_directory import RAFT_PATH, ROOT_DIR, SQLITE_PATH, check_engines, in_directory
 from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variables
-from bleepstore.config.expansion import Expansion
-from bleepstore.config.file import ConfigFile, KeyPath, dotted, read_file
 from bleepstore.config.notification_targets import TARGETS, minio_targets
-from bleepstore.config.setting_values import COMMAND_LINE, Place, RawValue, convert, entry_in, nearest
+from bleepstore.config.parsing.expansion import Expansion
+from bleepstore.config.parsing.file import ConfigFile, KeyPath, dotted, read_file
+from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, RawValue, convert, entry_in, nearest
 from bleepstore.config.storage_urls import (
     BackendMissing,
     read_url,
@@ -315,7 +315,7 @@ def _configuration(
 
 
 def _with_source(text: str, raw: Mapping[KeyPath, RawValue], kinds: Mapping[KeyPath, Any]) -> str:
-    from bleepstore.config.error_sources import with_source
+    from bleepstore.config.parsing.error_sources import with_source
 
     return with_source(text, raw, kinds)
 

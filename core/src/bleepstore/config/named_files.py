@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.config.data_directory import FILES, database_path, is_located
-from bleepstore.config.file import KeyPath, dotted
-from bleepstore.config.folder_layout import check_served_store
-from bleepstore.config.recorded_exclusions import lift_warnings
+from bleepstore.config.parsing.file import KeyPath, dotted
+from bleepstore.config.served_folders.folder_layout import check_served_store
+from bleepstore.config.served_folders.recorded_exclusions import lift_warnings
 from bleepstore.http.outgoing_tls import UnusableFile, load_certificate
 from bleepstore.kms import KeyUnavailable
 from bleepstore.objects.encryption.root_keys import read_key_file

@@ -11,8 +11,15 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import fields
 from typing import Any
 
-from bleepstore.config.file import KeyPath
-from bleepstore.config.setting_values import Place, check_keys, convert, named_entries, nearest, read_section
+from bleepstore.config.parsing.file import KeyPath
+from bleepstore.config.parsing.setting_values import (
+    Place,
+    check_keys,
+    convert,
+    named_entries,
+    nearest,
+    read_section,
+)
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.parts import PARTS
 from bleepstore.settings import ConfigError, TargetSettings, settable

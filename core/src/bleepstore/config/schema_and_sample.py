@@ -14,7 +14,7 @@ from dataclasses import Field, is_dataclass
 from operator import attrgetter
 from typing import Any
 
-from bleepstore.config.expansion import REFERENCE
+from bleepstore.config.parsing.expansion import REFERENCE
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.secret import Secret

@@ -15,7 +15,7 @@ def check_bucket_settings(settings: Settings) -> None:
         if getattr(cloud_section(settings), "read_only", False):
             raise ConfigError(f"{at}.read_only: applies only to a served bucket: set {at}.as_bucket too")
         return
-    from bleepstore.config.folder_layout import check_only_bucket
+    from bleepstore.config.served_folders.folder_layout import check_only_bucket
 
     if settings.metadata.engine != "sqlite":
         raise ConfigError(

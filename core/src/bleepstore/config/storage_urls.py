@@ -14,7 +14,7 @@ from dataclasses import field, fields, is_dataclass, make_dataclass
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from bleepstore.config.setting_values import field_types
+from bleepstore.config.parsing.setting_values import field_types
 from bleepstore.optional.parts import part_with
 from bleepstore.settings import ConfigError, Settings, has_default, settable
 from bleepstore.storage.folder_urls import folder_in

@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import is_dataclass
 from typing import Any
 
-from bleepstore.config.file import KeyPath, dotted
 from bleepstore.config.notification_targets import TARGETS, read_targets
-from bleepstore.config.setting_values import Place, RawValue, convert, field_types, section_error
+from bleepstore.config.parsing.file import KeyPath, dotted
+from bleepstore.config.parsing.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.optional.bundled_parts import section_hint

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from bleepstore.config.environment import PREFIX
-from bleepstore.config.file import dotted
 from bleepstore.config.notification_targets import TARGETS, minio_switches
-from bleepstore.config.setting_values import Place
+from bleepstore.config.parsing.file import dotted
+from bleepstore.config.parsing.setting_values import Place
 from bleepstore.optional.install_command import install_command
 from bleepstore.optional.parts import PARTS
 

@@ -14,8 +14,8 @@ from bleepstore.auth.iam_rules import NAME
 from bleepstore.auth.policies.user_policy import check_user_policy
 from bleepstore.auth.users.built_in_policies import MANAGED, MANAGED_ARN, RIGHTS, call_to_grant
 from bleepstore.auth.users.chosen_keys import check_access_key, check_secret_key
-from bleepstore.config.file import KeyPath, dotted
-from bleepstore.config.setting_values import nearest
+from bleepstore.config.parsing.file import KeyPath, dotted
+from bleepstore.config.parsing.setting_values import nearest
 from bleepstore.errors import S3Error
 from bleepstore.settings import AccessKeySettings, ConfigError, GroupSettings, IamUserSettings, Settings
 

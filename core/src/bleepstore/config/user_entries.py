@@ -17,8 +17,8 @@ from typing import Any
 
 from bleepstore.auth.policies.policy_mistakes import policy_mistakes
 from bleepstore.auth.users.built_in_policies import RIGHTS
-from bleepstore.config.file import KeyPath, dotted, json_lines, read_text, read_value, read_yaml
-from bleepstore.config.setting_values import Place, convert
+from bleepstore.config.parsing.file import KeyPath, dotted, json_lines, read_text, read_value, read_yaml
+from bleepstore.config.parsing.setting_values import Place, convert
 from bleepstore.config.user_checks import policy_fault
 from bleepstore.secret import Secret
 from bleepstore.settings import (

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from bleepstore._time_units import DAY
 from bleepstore.auth.users.accounts import canonical_id
 from bleepstore.config.console_address import console_address
-from bleepstore.config.file import dotted
+from bleepstore.config.parsing.file import dotted
 from bleepstore.http.forwarded import read_address
 from bleepstore.kms import UnknownKey, key_name
 from bleepstore.objects.encryption.root_keys import ANY_KEY, LOCAL, parse_key

@@ -15,8 +15,8 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from bleepstore.config.environment import variable_file
-from bleepstore.config.file import COMMENT_LINES, UNMARKED_UTF16, decoded
-from bleepstore.config.key_mistakes import COMMENT_AT_END, key_mistakes
+from bleepstore.config.parsing.file import COMMENT_LINES, UNMARKED_UTF16, decoded
+from bleepstore.config.parsing.key_mistakes import COMMENT_AT_END, key_mistakes
 from bleepstore.settings import ConfigError
 
 MAX_BYTES = 1024 * 1024

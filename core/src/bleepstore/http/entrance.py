@@ -18,14 +18,14 @@ from bleepstore.access import ANONYMOUS, Authentication, Identity
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Operation, Reply, Services
 from bleepstore.fairness.holders import USER, current_holder
-from bleepstore.http.body_budget import BodyBudget
-from bleepstore.http.connection_limit import ADMISSION
-from bleepstore.http.cycle import RequestCycle
+from bleepstore.http.bodies.body_budget import BodyBudget
+from bleepstore.http.bodies.request_body import Receive, RequestBody
+from bleepstore.http.connections.connection_limit import ADMISSION
+from bleepstore.http.connections.cycle import RequestCycle
 from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.headers import decode_headers, parse_query
 from bleepstore.http.isolated_node import CUT_OFF, SHORT_WAIT, catch_up, is_doubtful
 from bleepstore.http.mounting import MountedExchange
-from bleepstore.http.request_body import Receive, RequestBody
 from bleepstore.metadata import MetadataBusy
 from bleepstore.shares import ACCOUNT
 

@@ -8,4 +8,7 @@ and a handler answers it. ``table`` lists the operations. The file of a handler 
 - ``object/``: objects and their sub-resources (``put``, ``copy``, ``retention``).
 - ``upload/``: multipart uploads (``part``, ``complete``).
 - ``unimplemented``: operations that answer 501.
+
+``headers/`` has the headers that several operations share, and ``other_servers/`` the rules for the requests
+and replicas of other servers.
 """

@@ -24,9 +24,9 @@ from bleepstore.metadata.commands import Source
 from bleepstore.objects.checksums import FULL_OBJECT, checksummer
 from bleepstore.objects.store import CHANGED, NewObject, NewPart, Received
 from bleepstore.s3.authorization import load_source
-from bleepstore.s3.encryption_headers import key_of_source
+from bleepstore.s3.headers.encryption_headers import key_of_source
+from bleepstore.s3.headers.version_headers import source_version
 from bleepstore.s3.slow_reply import keep_alive_until
-from bleepstore.s3.version_headers import source_version
 from bleepstore.upkeep.known_damage import KnownDamage
 
 MAX_COPY_BYTES = 5 * 1024**3

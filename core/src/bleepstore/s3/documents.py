@@ -63,7 +63,7 @@ async def translate_dialect(
     """The document in AWS's form, if the store's dialect also accepts other forms. Raises S3Error."""
     if not follows_minio(x):
         return text
-    from bleepstore.s3.minio_documents import in_aws_form
+    from bleepstore.s3.other_servers.minio_documents import in_aws_form
 
     return await in_aws_form(shape, text, extensions)
 

@@ -21,8 +21,10 @@ from bleepstore.auth.refused_attempts import RefusedAttempts
 from bleepstore.errors import S3Error
 from bleepstore.exchange import AsgiApplication, Exchange, Handler, Reply, ReplyObserver, Services
 from bleepstore.http import unknown_domain
-from bleepstore.http.body_budget import BodyBudget
-from bleepstore.http.cycle import ClientGone, ReplyBroken, RequestCycle, Work
+from bleepstore.http.bodies.body_budget import BodyBudget
+from bleepstore.http.bodies.request_body import Receive
+from bleepstore.http.connections.cycle import ClientGone, ReplyBroken, RequestCycle, Work
+from bleepstore.http.connections.request_head import Headers
 from bleepstore.http.entrance import new_exchange, read_head
 from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.headers import S3_SPELLING, decode_headers
@@ -30,8 +32,6 @@ from bleepstore.http.identifiers import host_id as make_host_id
 from bleepstore.http.identifiers import new_request_id
 from bleepstore.http.mounting import below_root
 from bleepstore.http.reply_writer import AsgiWriter, Message, ReplyWriter, Send
-from bleepstore.http.request_body import Receive
-from bleepstore.http.request_head import Headers
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.monitoring.replaced_code import UPGRADED, is_replaced
 from bleepstore.objects.body import BodyStream

@@ -38,20 +38,20 @@ from bleepstore.s3.authorization import (
     load_source,
     may_see,
 )
-from bleepstore.s3.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
 from bleepstore.s3.documents import read_body
-from bleepstore.s3.encryption_headers import key_of_read
 from bleepstore.s3.error_replies import FAULTS, s3_error
-from bleepstore.s3.foreign_names import CONSISTENT
-from bleepstore.s3.foreign_requests import (
+from bleepstore.s3.headers.cors_headers import CORS_DOCUMENT, VARY, origin_headers, preflight
+from bleepstore.s3.headers.encryption_headers import key_of_read
+from bleepstore.s3.other_servers.foreign_names import CONSISTENT
+from bleepstore.s3.other_servers.foreign_requests import (
     answer_foreign,
     may_be_foreign,
     refuse_foreign_lookup,
     refuse_foreign_method,
     snapshot_handler,
 )
-from bleepstore.s3.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
-from bleepstore.s3.minio_calls import drop_ignored_arguments
+from bleepstore.s3.other_servers.key_spellings import read_plus_as_space, try_key_with_spaces, use_stored_key
+from bleepstore.s3.other_servers.minio_calls import drop_ignored_arguments
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
 

@@ -17,7 +17,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.backoff import Backoff
 from bleepstore.config.data_directory import FILES
 from bleepstore.server.rebalancer import BUSY, POLL_INTERVAL, Rebalancer

@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
 from bleepstore.app.application import App, StartFailed, create_app
-from bleepstore.app.discovery import Plugins
-from bleepstore.http.pause_detection import Standstill
-from bleepstore.http.server_state import ServerState
-from bleepstore.http.uvicorn_server import UvicornServer, protocol_options
+from bleepstore.app.plugins.discovery import Plugins
+from bleepstore.http.connections.pause_detection import Standstill
+from bleepstore.http.connections.server_state import ServerState
+from bleepstore.http.connections.uvicorn_server import UvicornServer, protocol_options
 from bleepstore.interprocess import system
 from bleepstore.server import logs
 from bleepstore.server.acceptor import Acceptor

@@ -23,7 +23,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.config.data_directory import store_folders
 from bleepstore.interprocess import shared_memory, system
 from bleepstore.server.autoscaler import Autoscaler

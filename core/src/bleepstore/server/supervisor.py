@@ -29,7 +29,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NoReturn
 
-from bleepstore.app.discovery import Plugins
+from bleepstore.app.plugins.discovery import Plugins
 from bleepstore.backoff import Backoff
 from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.server.rebalancer import Rebalancer

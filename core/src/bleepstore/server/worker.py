@@ -26,8 +26,8 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from bleepstore import __version__
 from bleepstore import settings as settings_module
-from bleepstore.app.built_in_names import is_built_in
-from bleepstore.app.discovery import Plugins, discover
+from bleepstore.app.plugins.built_in_names import is_built_in
+from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.interprocess.shared_memory import server_file
 from bleepstore.server import logs
 from bleepstore.server.heap_trimmer import use_one_heap

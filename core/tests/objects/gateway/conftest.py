@@ -13,9 +13,9 @@ from bleepstore.access import Account, Authentication, Decision, Identity
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.exchange import Access, Authenticator, Authorizer, Exchange, Services
 from bleepstore.http.address import Addressing
+from bleepstore.http.connections.protocol import HttpProtocol
+from bleepstore.http.connections.server_state import ServerState
 from bleepstore.http.identifiers import random_digits
-from bleepstore.http.protocol import HttpProtocol
-from bleepstore.http.server_state import ServerState
 from bleepstore.metadata import BucketRecord, Intent, ObjectRecord
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.objects.gateway.engines import Engines

@@ -27,20 +27,22 @@ from bleepstore.storage.native import NativePart, NativeStaged, NativeUpload, Up
 from bleepstore.storage.threads import Calls
 from bleepstore.storage.watched import FolderWatch, Seen, Skipped, WatchedBackend
 
-from bleepstore_backend_files import buckets, made_folders, uploads
-from bleepstore_backend_files.batches import stat_many
-from bleepstore_backend_files.cached_files import CachedFiles
-from bleepstore_backend_files.drafts import remove_abandoned, remove_stray
+from bleepstore_backend_files.changes import buckets, uploads
+from bleepstore_backend_files.changes.small_writes import MAX_SMALL, SmallWrite
+from bleepstore_backend_files.changes.writing import Copy, ObjectWrite, pieces_of
 from bleepstore_backend_files.faults import faults
 from bleepstore_backend_files.folder import Folder
 from bleepstore_backend_files.grouped_calls import GroupedCalls
+from bleepstore_backend_files.lookups.batches import stat_many
+from bleepstore_backend_files.lookups.cached_files import CachedFiles
+from bleepstore_backend_files.lookups.scanning import Scan, top_entries
 from bleepstore_backend_files.names import bucket_folder, path_of
-from bleepstore_backend_files.reading import FileReader
 from bleepstore_backend_files.root import Root
-from bleepstore_backend_files.scanning import Scan, top_entries
+from bleepstore_backend_files.safe_access import made_folders
+from bleepstore_backend_files.safe_access.drafts import remove_abandoned, remove_stray
 from bleepstore_backend_files.settings import FilesSettings, FolderSettings
-from bleepstore_backend_files.small_writes import MAX_SMALL, SmallWrite
-from bleepstore_backend_files.states import (
+from bleepstore_backend_files.single_files.reading import FileReader
+from bleepstore_backend_files.single_files.states import (
     ANY,
     fingerprint_in,
     has_same_bytes,
@@ -48,7 +50,6 @@ from bleepstore_backend_files.states import (
     is_state,
     size_and_date_in,
 )
-from bleepstore_backend_files.writing import Copy, ObjectWrite, pieces_of
 
 THREADS = 16
 THREADS_FOR_COPIES = 8
@@ -92,7 +93,7 @@ class FilesBackend(WatchedBackend):
     def check_excluded_names(self) -> None:
         """Warn of misspelled names. This runs in the background, because it may list the whole folder."""
         if self.folder.root.exclude:
-            from bleepstore_backend_files.near_misses import log_near_misses
+            from bleepstore_backend_files.lookups.near_misses import log_near_misses
 
             self._near_misses = asyncio.create_task(log_near_misses(self.calls, self.folder.root))
 
@@ -220,24 +221,24 @@ class FilesBackend(WatchedBackend):
     # --- renames: most servers get none, so their modules are imported at the first use -------------------
 
     async def rename(self, source: Blob, name: str, *, expect: str) -> Blob | None:
-        from bleepstore_backend_files import renaming
+        from bleepstore_backend_files.changes import renaming
 
         return await self.calls.run(name, renaming.rename, self.folder, source, name, expect)
 
     async def stage_rename(self, source: Blob, name: str) -> NativeStaged:
-        from bleepstore_backend_files.moved_copies import MovedCopy
+        from bleepstore_backend_files.changes.moved_copies import MovedCopy
 
         return await MovedCopy(self, source, name).open()
 
     async def recover_rename(self, source: str, name: str) -> None:
-        from bleepstore_backend_files import renaming
+        from bleepstore_backend_files.changes import renaming
 
         await self.calls.run(name, renaming.unpark, self.folder, source, name)
 
     async def remove_empty_folders(
         self, name: str, allows: Callable[[str], Awaitable[bool]], moved_to: str | None = None
     ) -> Sequence[str]:
-        from bleepstore_backend_files.moved_folders import remove_empty
+        from bleepstore_backend_files.changes.moved_folders import remove_empty
 
         return await remove_empty(self.calls, self.folder, name, allows, moved_to)
 
@@ -282,7 +283,7 @@ class FilesBackend(WatchedBackend):
             yield page
 
     def watch(self, *, limit: int) -> FolderWatch:
-        from bleepstore_backend_files.watching import Watch
+        from bleepstore_backend_files.lookups.watching import Watch
 
         return Watch(self.calls, self.folder.root, self.folder.mounts, limit)
 

@@ -13,16 +13,22 @@ from bleepstore.storage import Blob, BlobMissing, ReadOnly, TokenMismatch
 from bleepstore.storage.disk_files import sync_open_folder
 from bleepstore.storage.native import UpstreamObject
 
-from bleepstore_backend_files import attributes
-from bleepstore_backend_files.descriptions import Descriptions
 from bleepstore_backend_files.faults import after_change
-from bleepstore_backend_files.mounts import Mounts
 from bleepstore_backend_files.names import Segments, path_of
-from bleepstore_backend_files.permissions import current_umask
-from bleepstore_backend_files.reading import OpenFile, open_file
 from bleepstore_backend_files.root import Root
-from bleepstore_backend_files.states import ANY, fingerprint_of, has_same_bytes, is_state, token_of
-from bleepstore_backend_files.tree import NOT_THERE, Walk, opened
+from bleepstore_backend_files.safe_access.mounts import Mounts
+from bleepstore_backend_files.safe_access.tree import NOT_THERE, Walk, opened
+from bleepstore_backend_files.single_files import attributes
+from bleepstore_backend_files.single_files.descriptions import Descriptions
+from bleepstore_backend_files.single_files.permissions import current_umask
+from bleepstore_backend_files.single_files.reading import OpenFile, open_file
+from bleepstore_backend_files.single_files.states import (
+    ANY,
+    fingerprint_of,
+    has_same_bytes,
+    is_state,
+    token_of,
+)
 
 
 class Folder:

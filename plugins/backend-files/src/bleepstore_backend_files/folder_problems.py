@@ -8,9 +8,9 @@ import os
 from bleepstore.problems import Problem
 from bleepstore.storage import NotMounted, ReadOnly
 
-from bleepstore_backend_files.draft_folders import NotPrivate, opened_drafts
 from bleepstore_backend_files.folder import Folder
 from bleepstore_backend_files.names import readable
+from bleepstore_backend_files.safe_access.draft_folders import NotPrivate, opened_drafts
 
 
 def find(folder: Folder) -> list[Problem]:

@@ -15,11 +15,11 @@ from bleepstore_backend_files.settings import FilesSettings, FolderSettings
 
 def build(context: Context) -> StorageBackend:
     if not os.supports_dir_fd and not isinstance(context.section, FilesSettings):
-        from bleepstore_backend_files.plain_target import PlainTarget
+        from bleepstore_backend_files.backups.plain_target import PlainTarget
 
         return PlainTarget(context.section.path)
     if not isinstance(context.section, FilesSettings):
-        from bleepstore_backend_files.backup_target import FilesBackupTarget
+        from bleepstore_backend_files.backups.backup_target import FilesBackupTarget
 
         return FilesBackupTarget(context.section, context.directory)
     from bleepstore_backend_files.backend import FilesBackend

@@ -51,7 +51,7 @@ class FilesSettings(FolderSettings):
 
     def near_misses(self, seconds: float) -> list[str]:
         """Warnings about misspelled names, for ``config check``. Raises TimeoutError after ``seconds``."""
-        from bleepstore_backend_files.near_misses import NearMisses
+        from bleepstore_backend_files.lookups.near_misses import NearMisses
         from bleepstore_backend_files.root import Root
 
         search = NearMisses(Root(self.path.absolute(), self.as_bucket, self.exclude))

@@ -62,13 +62,6 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_backup.blobs import remove_unused_blobs, started, unshare_lock
-from bleepstore_backup.copy_from_disks import GatheringCopy, Incomplete
-from bleepstore_backup.destination import (
-    FILE_URL,
-    Destination,
-    only_metadata,
-    place_warnings,
-)
 from bleepstore_backup.folder import (
     DATABASE,
     OBJECTS,
@@ -82,18 +75,25 @@ from bleepstore_backup.folder import (
     store_id,
     summary,
 )
-from bleepstore_backup.intact_data import keep_good_data
 from bleepstore_backup.local_backend import LOCK, LocalBackend, disk_timeout, is_blob_name
 from bleepstore_backup.notes import Notes, read_notes, write_notes
 from bleepstore_backup.restorable_copy import damage_behind, damage_remedy, make_restorable
-from bleepstore_backup.run_record import (
+from bleepstore_backup.saving.copy_from_disks import GatheringCopy, Incomplete
+from bleepstore_backup.saving.destination import (
+    FILE_URL,
+    Destination,
+    only_metadata,
+    place_warnings,
+)
+from bleepstore_backup.saving.intact_data import keep_good_data
+from bleepstore_backup.saving.run_record import (
     add_destination_options,
     end_backups,
     note_time,
     record_damage,
     run_recorded,
 )
-from bleepstore_backup.safeguards import Safeguards, add_keep_option, states_named_if_full
+from bleepstore_backup.saving.safeguards import Safeguards, add_keep_option, states_named_if_full
 from bleepstore_backup.settings import ACTIONS, add_key_option, is_url
 from bleepstore_backup.store_location import OtherStore
 

@@ -56,13 +56,13 @@ def _job_task() -> BackgroundTask:
 
 
 def _check_backup(settings: Settings) -> None:
-    from bleepstore_backup.targets.location_checks import check_configured_places
+    from bleepstore_backup.targets.saving.location_checks import check_configured_places
 
     check_configured_places(settings)
 
 
 def _open_backup(options: Namespace, url: str) -> contextlib.AbstractAsyncContextManager[Services]:
-    from bleepstore_backup.targets.saved_store import opened_store
+    from bleepstore_backup.targets.restores.saved_store import opened_store
 
     return opened_store(options, url)
 

@@ -13,8 +13,8 @@ from bleepstore.terminal import CommandFailed, add_json_option
 
 from bleepstore_backup.folder import failures, places_of
 from bleepstore_backup.local_backend import TIMEOUT, disk_timeout
-from bleepstore_backup.missing_files import restore_missing_from_folder
-from bleepstore_backup.restore import NewStore, restore
+from bleepstore_backup.restores.missing_files import restore_missing_from_folder
+from bleepstore_backup.restores.restore import NewStore, restore
 from bleepstore_backup.settings import add_key_option, is_url
 
 
@@ -77,8 +77,8 @@ def _check_node(options: Namespace) -> None:
 
 
 async def _from_url(options: Namespace) -> int:
-    from bleepstore_backup.targets.missing_data import restore_missing_from_url
-    from bleepstore_backup.targets.restoring import restore_from_url
+    from bleepstore_backup.targets.restores.missing_data import restore_missing_from_url
+    from bleepstore_backup.targets.restores.restoring import restore_from_url
 
     return await (restore_missing_from_url if options.missing else restore_from_url)(options)
 

@@ -2,7 +2,7 @@ import errno
 from pathlib import Path
 
 import pytest
-from bleepstore_backup.targets import run
+from bleepstore_backup.targets.saving import run
 from bleepstore_backup.targets.upkeep import after_run
 
 from tests.support.encryption import key_file

@@ -7,8 +7,8 @@ from contextlib import closing
 import pytest
 from bleepstore.metadata import Encryption, Holder
 from bleepstore.sqlite.salvaging.findings import CHANGED, FOUND, LOST, OLDER
-from bleepstore_backup.run_record import BACKED_UP
 from bleepstore_backup.salvage.salvage_report import SalvageReport
+from bleepstore_backup.saving.run_record import BACKED_UP
 from bleepstore_backup.targets.upkeep.point_check import Findings
 from bleepstore_backup.targets.upkeep.reported_files import ReportedFiles
 

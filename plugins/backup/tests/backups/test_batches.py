@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from bleepstore.storage import Blob, OutOfSpace, Target
 from bleepstore.storage.forwarding import ForwardingBackend
-from bleepstore_backend_files.backup_target import FilesBackupTarget
+from bleepstore_backend_files.backups.backup_target import FilesBackupTarget
 from bleepstore_backend_files.settings import FolderSettings
 from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backup import small_blobs
@@ -19,7 +19,7 @@ from bleepstore_backup.small_blobs import WholeBlob, batches_of, write_small_blo
 from bleepstore_backup.targets.files import TargetFailed, TargetFiles, blob_file
 from bleepstore_backup.targets.local_record import locked_record
 from bleepstore_backup.targets.saved_blobs import SavedBlobs, send_batch, send_blob
-from bleepstore_backup.targets.sending import Sending
+from bleepstore_backup.targets.saving.sending import Sending
 
 from tests.faults.backups.saved_blobs import change
 from tests.support.synced_files import SyncedFiles

@@ -1,7 +1,7 @@
 """Backups and restores remove the files of an interrupted run, and keep the files next to them."""
 
 from bleepstore_backup.kept_states import UNFINISHED, remove_unfinished_state
-from bleepstore_backup.targets.work_files import remove_work_files
+from bleepstore_backup.targets.saving.work_files import remove_work_files
 
 
 def create(folder, names):

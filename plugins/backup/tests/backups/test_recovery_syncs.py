@@ -16,13 +16,13 @@ from bleepstore.sqlite.key_rows import KeyRow, put_key
 from bleepstore.sqlite.schema import open_writer
 from bleepstore.storage import disk_files
 from bleepstore_backend_local.disk_commands.adding import add_disk
-from bleepstore_backup.copy_from_disks import PIECE
 from bleepstore_backup.kept_states import remove_state
 from bleepstore_backup.notes import NOTES
+from bleepstore_backup.restores.trial import begin_trial
 from bleepstore_backup.salvage.salvage_report import REPORT
 from bleepstore_backup.saved_keys import keys_of_backup, update_keys_of_state
-from bleepstore_backup.targets import restored_keys
-from bleepstore_backup.trial import begin_trial
+from bleepstore_backup.saving.copy_from_disks import PIECE
+from bleepstore_backup.targets.restores import restored_keys
 
 from tests.support.stopped_store import BUCKET
 from tests.support.synced_files import SyncedFiles

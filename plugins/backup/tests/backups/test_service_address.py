@@ -5,7 +5,7 @@ import socket
 
 import pytest
 from bleepstore.interprocess import system
-from bleepstore_backup.targets.service_address import is_this_machine
+from bleepstore_backup.targets.saving.service_address import is_this_machine
 
 OWN = "192.0.2.1"
 NAMES = {"this.example": OWN, "alias.example": "127.0.1.1", "other.example": "192.0.2.2"}

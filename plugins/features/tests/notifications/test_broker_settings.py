@@ -6,7 +6,7 @@ import sys
 from typing import Any
 
 import pytest
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 from bleepstore.config.loader import Choices, load
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import ConfigError, Duration

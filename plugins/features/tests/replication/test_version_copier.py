@@ -10,7 +10,7 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_commands import WalkExisting
 from bleepstore.metadata.version_ids import VERSIONING
-from bleepstore.s3 import replica_protocol
+from bleepstore.s3.other_servers import replica_protocol
 from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore_features.replication.destination import Destination
 from bleepstore_features.replication.version_copier import VersionCopier

@@ -24,7 +24,7 @@ from bleepstore.admin.bucket_permissions import SNAPSHOT_PERMISSIONS
 from bleepstore.admin.minio_paths import creation_refusal
 from bleepstore.auth.policies.action_names import OF_OPERATIONS
 from bleepstore.auth.policies.actions import OF_VERSIONS
-from bleepstore.auth.policies.condition_keys import ELSEWHERE, KEYS, normalized
+from bleepstore.auth.policies.conditions.condition_keys import ELSEWHERE, KEYS, normalized
 from bleepstore.auth.policies.decision import decide, decide_by_policies, refusal
 from bleepstore.auth.policies.user_policy import read_user_policy
 from bleepstore.auth.policy_terms import ARN

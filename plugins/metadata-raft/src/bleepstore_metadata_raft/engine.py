@@ -48,28 +48,11 @@ from bleepstore.sqlite.engine import NO_WRITER, SqliteEngine
 from bleepstore.sqlite.schema import FEATURE_LEVEL
 from bleepstore.storage import Measure, StorageFault, Unavailable
 
-from bleepstore_metadata_raft.clock_check import clock
-from bleepstore_metadata_raft.cluster_status import Answer, own_status
-from bleepstore_metadata_raft.damaged_database import DatabaseRepair, open_or_set_aside
-from bleepstore_metadata_raft.garbage import GarbageProgress
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.tls import client_context
-from bleepstore_metadata_raft.key_requests import ask_to_unwrap
-from bleepstore_metadata_raft.last_contact import Contact, is_recent
-from bleepstore_metadata_raft.log import Log, LogUnavailable
-from bleepstore_metadata_raft.log_entry import store_task_command
-from bleepstore_metadata_raft.log_hold_limit import HoldLimit
-from bleepstore_metadata_raft.log_holds import CopyProgress
-from bleepstore_metadata_raft.log_kinds import refuses
-from bleepstore_metadata_raft.log_recovery import LogRecovery
-from bleepstore_metadata_raft.log_retention import Retention
-from bleepstore_metadata_raft.log_role import LogPlan, LogRole
-from bleepstore_metadata_raft.log_start import LogStart, starting_identity
-from bleepstore_metadata_raft.log_zones import LogZones
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.metadata_copy import fetch_copy, read_copy, remove_copies
-from bleepstore_metadata_raft.node_discovery import Discovery
-from bleepstore_metadata_raft.node_identity import (
+from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
+from bleepstore_metadata_raft.log.log_entry import store_task_command
+from bleepstore_metadata_raft.membership.clock_check import clock
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.membership.node_identity import (
     REMOVED,
     Identity,
     drain_path,
@@ -77,16 +60,33 @@ from bleepstore_metadata_raft.node_identity import (
     identity_path,
     removal_path,
 )
-from bleepstore_metadata_raft.node_site import Site
-from bleepstore_metadata_raft.replica import CLUSTER, DIVERGED, NODE, Replica
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.roster import Roster
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.tls import client_context
+from bleepstore_metadata_raft.network.key_requests import ask_to_unwrap
+from bleepstore_metadata_raft.network.node_discovery import Discovery
+from bleepstore_metadata_raft.network.start_wait import StartWait
+from bleepstore_metadata_raft.replication.garbage import GarbageProgress
+from bleepstore_metadata_raft.replication.log_hold_limit import HoldLimit
+from bleepstore_metadata_raft.replication.log_holds import CopyProgress
+from bleepstore_metadata_raft.replication.log_retention import Retention
+from bleepstore_metadata_raft.replication.log_role import LogPlan, LogRole
+from bleepstore_metadata_raft.replication.log_zones import LogZones
+from bleepstore_metadata_raft.replication.replica import CLUSTER, DIVERGED, NODE, Replica
+from bleepstore_metadata_raft.replication.stall_watch import StallWatch
+from bleepstore_metadata_raft.replication.stored_node import is_own_store, stored_node
+from bleepstore_metadata_raft.replication.writer import LogWriter
 from bleepstore_metadata_raft.settings import ClusterSettings
-from bleepstore_metadata_raft.stall_watch import StallWatch
-from bleepstore_metadata_raft.start_check import INTERVAL, StartCheck
-from bleepstore_metadata_raft.start_wait import StartWait
-from bleepstore_metadata_raft.stored_node import is_own_store, stored_node
-from bleepstore_metadata_raft.waiting_server import WaitingServer
-from bleepstore_metadata_raft.writer import LogWriter
+from bleepstore_metadata_raft.startup.damaged_database import DatabaseRepair, open_or_set_aside
+from bleepstore_metadata_raft.startup.log_kinds import refuses
+from bleepstore_metadata_raft.startup.log_recovery import LogRecovery
+from bleepstore_metadata_raft.startup.log_start import LogStart, starting_identity
+from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy, read_copy, remove_copies
+from bleepstore_metadata_raft.startup.start_check import INTERVAL, StartCheck
+from bleepstore_metadata_raft.startup.waiting_server import WaitingServer
+from bleepstore_metadata_raft.status.cluster_status import Answer, own_status
+from bleepstore_metadata_raft.status.last_contact import Contact, is_recent
 
 SYNC_INTERVAL = 10.0
 """Seconds between two checks of the length of the log, and of the nodes that keep it."""

@@ -65,7 +65,7 @@ class RaftSpec(MetadataSpec):
     """The core calls these methods at the start of a server: see ``bleepstore.cli.cluster_spec``."""
 
     def check(self, settings: Settings) -> Iterable[str]:
-        from bleepstore_metadata_raft.internal_http.tls import check_tls, tls_warnings
+        from bleepstore_metadata_raft.network.internal_http.tls import check_tls, tls_warnings
         from bleepstore_metadata_raft.settings_check import check_cluster, peer_warnings
 
         check_cluster(settings)
@@ -79,12 +79,12 @@ class RaftSpec(MetadataSpec):
         return complete_shared_file(settings)
 
     def port_conflict(self, settings: Settings, host: str, port: int, *, is_default: bool) -> str:
-        from bleepstore_metadata_raft.node_ports import port_conflict
+        from bleepstore_metadata_raft.network.node_ports import port_conflict
 
         return port_conflict(settings, host, port, is_default=is_default)
 
     def banner_lines(self, settings: Settings) -> Iterable[str]:
-        from bleepstore_metadata_raft.node_banner import banner_lines
+        from bleepstore_metadata_raft.status.node_banner import banner_lines
 
         return banner_lines(settings)
 
@@ -129,10 +129,10 @@ class RaftPlugin:
         if context.settings.metadata.engine != self.name:
             return ()
         from bleepstore_metadata_raft.files.tasks import file_problems
-        from bleepstore_metadata_raft.node_problems import LogCopies, service_problems
-        from bleepstore_metadata_raft.other_stores import other_store_problems
-        from bleepstore_metadata_raft.site_problems import site_problems
-        from bleepstore_metadata_raft.tls_problems import certificate_check
+        from bleepstore_metadata_raft.problems.node_problems import LogCopies, service_problems
+        from bleepstore_metadata_raft.problems.other_stores import other_store_problems
+        from bleepstore_metadata_raft.problems.site_problems import site_problems
+        from bleepstore_metadata_raft.problems.tls_problems import certificate_check
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
@@ -151,7 +151,7 @@ class RaftPlugin:
         if services.settings.metadata.engine != self.name:
             return
         from bleepstore_metadata_raft.engine import RaftEngine
-        from bleepstore_metadata_raft.files.node_shares import MembersWithShares
+        from bleepstore_metadata_raft.files.reports.node_shares import MembersWithShares
 
         if isinstance(services.metadata, RaftEngine):
             replicas = 0 if services.storage.capabilities.shared else services.settings.storage.replicas

@@ -8,8 +8,8 @@ from importlib.util import find_spec
 
 from bleepstore.settings import ConfigError, Settings
 
-from bleepstore_metadata_raft.node_discovery import ANY, WILDCARD_PEER, split_address
-from bleepstore_metadata_raft.node_ports import port_count
+from bleepstore_metadata_raft.network.node_discovery import ANY, WILDCARD_PEER, split_address
+from bleepstore_metadata_raft.network.node_ports import port_count
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
 
 LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
@@ -107,6 +107,6 @@ def _check_postgres(cluster: ClusterSettings) -> None:
             "cluster.dsn: must be set to the database, as postgresql://user:password@host/database"
         )
     if find_spec("asyncpg") is None:
-        from bleepstore_metadata_raft.log_kinds import missing_driver_message
+        from bleepstore_metadata_raft.startup.log_kinds import missing_driver_message
 
         raise ConfigError(missing_driver_message())

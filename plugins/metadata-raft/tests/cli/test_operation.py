@@ -15,7 +15,7 @@ from bleepstore.cli.main import main
 from bleepstore.terminal import CommandFailed
 from bleepstore_metadata_raft.cli import cluster_client, export, remove
 from bleepstore_metadata_raft.cli.status import describe
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 from tests.modes.cluster.faults import are_whole
 from tests.support.cluster.cluster_commands import cluster

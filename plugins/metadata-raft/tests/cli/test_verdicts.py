@@ -9,8 +9,8 @@ import pytest
 from bleepstore import problems
 from bleepstore.cli.main import main
 from bleepstore_metadata_raft.cli import cluster_client, drain, remove, status
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 LOG = {"first": 1, "last": 9, "size": 1, "leader": "a", "members": ["a", "b", "c"], "copies": 3}
 DRAINING = {"is_requested": True, "is_draining": True, "is_possible": True, "files": 1, "progress": ""}

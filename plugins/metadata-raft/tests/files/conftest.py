@@ -13,19 +13,19 @@ from bleepstore.storage import Blob, StorageBackend
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.storage import STORE, random_bytes
 from bleepstore_backend_local.backend import LocalBackend
-from bleepstore_metadata_raft.files import copy_problems as checks
-from bleepstore_metadata_raft.files import repair_schedule
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.member_requests import MemberRequests
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.repair import repair_schedule
+from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.reports import copy_problems as checks
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.server import InternalServer
-from bleepstore_metadata_raft.internal_http.tls import client_context, server_context
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.server import InternalServer
+from bleepstore_metadata_raft.network.internal_http.tls import client_context, server_context
 from bleepstore_metadata_raft.settings import TlsSettings
 
 from tests.support.certificates import Authority

@@ -6,8 +6,8 @@ import pytest
 from bleepstore.storage import Blob, BlobMissing, Capabilities, Damaged, Layout, StorageBackend, Unavailable
 from bleepstore.testing.scrubbed_storage import ScrubbedStorageKit
 from bleepstore.testing.storage import StorageFactory, damage_file, random_bytes
-from bleepstore_metadata_raft.internal_http import client
-from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http import client
 
 from tests.support.waiting import async_wait_for
 

@@ -6,9 +6,9 @@ import pytest
 from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.files import spread_blob
 from bleepstore_metadata_raft.files.member_requests import MemberRequests
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.membership.node_site import Site
 
 from tests.support.waiting import async_wait_for
 

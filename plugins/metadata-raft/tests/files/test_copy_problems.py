@@ -6,10 +6,10 @@ import secrets
 
 import pytest
 from bleepstore.storage import BackendFailed
-from bleepstore_metadata_raft.files import copy_problems as checks
-from bleepstore_metadata_raft.files import repair_schedule
-from bleepstore_metadata_raft.files.copy_count import Progress
-from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair import repair_schedule
+from bleepstore_metadata_raft.files.repair.copy_count import Progress
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.reports import copy_problems as checks
 
 from tests.support.waiting import async_wait_for
 

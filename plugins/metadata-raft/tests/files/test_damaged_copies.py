@@ -8,10 +8,10 @@ import pytest
 from bleepstore.storage import Blob, StorageFault
 from bleepstore.testing.storage import random_bytes
 from bleepstore_metadata_raft.files import blob_requests, own_copies
-from bleepstore_metadata_raft.files.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.surplus_copies import SurplusDeletion
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader
-from bleepstore_metadata_raft.files.surplus_copies import SurplusDeletion
-from bleepstore_metadata_raft.internal_http.server import as_json
+from bleepstore_metadata_raft.network.internal_http.server import as_json
 
 from tests.support.waiting import async_wait_for
 

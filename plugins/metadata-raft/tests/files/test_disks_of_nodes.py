@@ -11,8 +11,8 @@ from bleepstore_backend_local.disk_commands.adding import add_disk
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
 from bleepstore_backend_local.disks.moving.mover import Mover, unpaced
 from bleepstore_backend_local.disks.moving.mover_lock import mover_lock
-from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
 
 from tests.support.waiting import async_wait_for
 

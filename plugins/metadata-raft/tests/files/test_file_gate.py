@@ -3,8 +3,8 @@
 import asyncio
 
 import pytest
-from bleepstore_metadata_raft.files import file_gate
-from bleepstore_metadata_raft.other_nodes import OtherMembers
+from bleepstore_metadata_raft.files.reports import file_gate
+from bleepstore_metadata_raft.status.other_nodes import OtherMembers
 
 from tests.support.waiting import async_wait_for
 

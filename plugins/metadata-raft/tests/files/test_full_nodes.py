@@ -11,9 +11,9 @@ from bleepstore.testing.storage import random_bytes
 from bleepstore_backend_local.blobs.staging import LocalStaged
 from bleepstore_metadata_raft.files import free_space, peer_space
 from bleepstore_metadata_raft.files.free_space import Space, kept_for_metadata, least_for_metadata
-from bleepstore_metadata_raft.files.repair import Repair
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
-from bleepstore_metadata_raft.node_site import Site
+from bleepstore_metadata_raft.membership.node_site import Site
 
 from tests.support.waiting import async_wait_for
 

@@ -6,13 +6,14 @@ import math
 import pytest
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from bleepstore.storage import OutOfSpace, Unavailable
-from bleepstore_metadata_raft.files import free_space, healing, peer_space
+from bleepstore_metadata_raft.files import free_space, peer_space
 from bleepstore_metadata_raft.files.free_space import Space, healing_space
-from bleepstore_metadata_raft.files.healing import Healing
-from bleepstore_metadata_raft.files.healing_pass import HealingPass
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.node_site import Site
-from bleepstore_metadata_raft.roster import Roster
+from bleepstore_metadata_raft.files.repair import healing
+from bleepstore_metadata_raft.files.repair.healing import Healing
+from bleepstore_metadata_raft.files.repair.healing_pass import HealingPass
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.roster import Roster
 
 from tests.support.waiting import async_wait_for
 

@@ -10,10 +10,10 @@ import pytest
 from bleepstore.metadata.commands import ForgetGarbage
 from bleepstore.storage import Unavailable, Unsupported
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft.files import repair as repair_module
-from bleepstore_metadata_raft.files import repair_schedule, slice_ranges
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.repair import repair_round as repair_module
+from bleepstore_metadata_raft.files.repair import repair_schedule, slice_ranges
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
 
 from tests.support.waiting import async_wait_for
 

@@ -8,9 +8,9 @@ import pytest
 from bleepstore.storage import Aside, Blob, BlobMissing, OutOfSpace, Unavailable
 from bleepstore_metadata_raft.files import shared_storage
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
-from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.files.surplus_copies import SurplusDeletion
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.files.repair.surplus_copies import SurplusDeletion
 
 from tests.support.cluster.folder_backend import FolderBackend
 from tests.support.waiting import async_wait_for

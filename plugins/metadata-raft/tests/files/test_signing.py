@@ -8,7 +8,7 @@ import httpx
 import pytest
 from blake3 import blake3
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft.internal_http.signing import (
+from bleepstore_metadata_raft.network.internal_http.signing import (
     FRAME,
     WINDOW,
     Algorithm,

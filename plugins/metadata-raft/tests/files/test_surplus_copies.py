@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock
 import pytest
 from bleepstore.metadata import MetadataUnavailable
 from bleepstore.storage import Blob, Unavailable
-from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.repair import Repair
-from bleepstore_metadata_raft.files.surplus_copies import SurplusDeletion
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.repair_round import Repair
+from bleepstore_metadata_raft.files.repair.surplus_copies import SurplusDeletion
 
 from tests.support.waiting import async_wait_for
 

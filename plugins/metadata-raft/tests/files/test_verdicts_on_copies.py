@@ -8,15 +8,15 @@ from types import SimpleNamespace
 import pytest
 from bleepstore.problems import NodeStatus, Problem
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft import log_gate
-from bleepstore_metadata_raft.files.copy_problems import copy_problems
-from bleepstore_metadata_raft.files.file_gate import FAULT_WAIT, SILENT_NODE_WAIT, gate_state
 from bleepstore_metadata_raft.files.member_requests import MemberRequests
-from bleepstore_metadata_raft.files.silent_nodes import HEALED, _with_healing_state
-from bleepstore_metadata_raft.log import LogUnavailable
-from bleepstore_metadata_raft.log_gate import LogGate
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.other_nodes import OtherMembers, silent
+from bleepstore_metadata_raft.files.reports.copy_problems import copy_problems
+from bleepstore_metadata_raft.files.reports.file_gate import FAULT_WAIT, SILENT_NODE_WAIT, gate_state
+from bleepstore_metadata_raft.files.reports.silent_nodes import HEALED, _with_healing_state
+from bleepstore_metadata_raft.log.log_contract import LogUnavailable
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.status import log_gate
+from bleepstore_metadata_raft.status.log_gate import LogGate
+from bleepstore_metadata_raft.status.other_nodes import OtherMembers, silent
 
 pytestmark = pytest.mark.anyio
 MEMBERS = [Member(id, f"{id}:1") for id in "abc"]
@@ -136,7 +136,7 @@ async def test_one_file_or_an_outdated_count_is_a_problem(changes, kinds):
 
 @pytest.mark.parametrize(("left", "kinds"), [(0, []), (1, ["files-healing"]), (None, ["files-healing"])])
 async def test_healing_is_a_problem_until_no_file_is_left(monkeypatch, left, kinds):
-    monkeypatch.setattr("bleepstore_metadata_raft.files.copy_problems.older_members", lambda _: [])
+    monkeypatch.setattr("bleepstore_metadata_raft.files.reports.copy_problems.older_members", lambda _: [])
     healing = SimpleNamespace(
         dead={"c"}, left=left, obstacles=None, progress=PROGRESS, healed_writes=Counter()
     )

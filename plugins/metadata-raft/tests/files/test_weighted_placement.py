@@ -6,7 +6,7 @@ from collections import Counter
 import pytest
 from bleepstore_metadata_raft.files.placement import Placement
 from bleepstore_metadata_raft.files.quotas import SLICE, quotas
-from bleepstore_metadata_raft.node_site import Site, zone_of
+from bleepstore_metadata_raft.membership.node_site import Site, zone_of
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 from urllib.parse import quote
 
 import pytest
-from bleepstore.auth.policies.condition_keys import KEYS
+from bleepstore.auth.policies.conditions.condition_keys import KEYS
 from bleepstore.testing import Server
 
 from plugins.testing.tests.rehearsal import role_server

@@ -4,7 +4,7 @@ import json
 import subprocess
 import sys
 
-from bleepstore.app.discovery import discover
+from bleepstore.app.plugins.discovery import discover
 
 NAMES = """
 import json

@@ -30,7 +30,7 @@ from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import RecordWriteTimes
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
-from bleepstore.s3.replica_protocol import MULTIPART_ETAG
+from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
 from bleepstore.upkeep.findings import is_reachable
 from bleepstore.upkeep.upstream_listing import gateway_of

@@ -9,7 +9,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectRecord
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.server_body import RunningDigests
-from bleepstore.s3.replica_protocol import MULTIPART_ETAG
+from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import Damaged, StorageFault
 from bleepstore.upkeep.known_damage import recording_damage
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from bleepstore.metadata.version_ids import NULL_VERSION
-from bleepstore.s3.replica_protocol import SOURCE_VERSION
+from bleepstore.s3.other_servers.replica_protocol import SOURCE_VERSION
 from bleepstore.upkeep.findings import is_usable
 
 from bleepstore_transfer.endpoint_source import EndpointSource

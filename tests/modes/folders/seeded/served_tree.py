@@ -24,7 +24,9 @@ import asyncio, fcntl, random, time
 from bleepstore.interprocess import paged_listings
 from bleepstore.objects.gateway import foreign_files
 from bleepstore_upkeep.rescanning import moved_files
-from bleepstore_backend_files import mounts, reading, tree
+from bleepstore_backend_files.safe_access import mounts
+from bleepstore_backend_files.single_files import reading
+from bleepstore_backend_files.safe_access import tree
 
 scan_round.MIN_PAUSE, foreign_files.SAVE_TIME, reading.PIECE = 0.01, 0.01, 32 * 1024
 bucket_scan.ROWS, paged_listings.MAX_IDLE, moved_files.MAX_WAIT = 10, 3600, 3600

@@ -18,7 +18,7 @@ from tests.support.runs.chance import SEED, rounds
 pytestmark = pytest.mark.system
 
 OLD_MARK_IS_BELIEVED = """
-from bleepstore_backend_files.folder_identity import FolderIdentity
+from bleepstore_backend_files.safe_access.folder_identity import FolderIdentity
 FolderIdentity._loss = staticmethod(lambda now, known: None)
 """
 OLD_ROWS_GO_FIRST = """
@@ -29,7 +29,8 @@ PAGED_LISTINGS_ARE_IGNORED = """
 paged_listings.PagedListings.note_page = lambda *_, **__: None
 """
 ATTRIBUTE_FITS_ALL_BYTES = """
-from bleepstore_backend_files import attributes, descriptions
+from bleepstore_backend_files.single_files import attributes
+from bleepstore_backend_files.single_files import descriptions
 attributes.Description.fits = lambda *_: True
 descriptions.Descriptions.reject = lambda *_, **__: False
 """

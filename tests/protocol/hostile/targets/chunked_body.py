@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.errors import S3Error
-from bleepstore.http.framing import SCHEMES, ChunkDecoder, Scheme
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies.framing import SCHEMES, ChunkDecoder, Scheme
+from bleepstore.http.bodies.request_body import RequestBody
 
 from tests.protocol.hostile.exchanges import run
 

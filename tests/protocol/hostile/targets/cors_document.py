@@ -15,7 +15,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Load
 from bleepstore.http.headers import is_header
 from bleepstore.s3.bucket.cors import CORS
-from bleepstore.s3.cors_headers import preflight
+from bleepstore.s3.headers.cors_headers import preflight
 from bleepstore.settings import Settings
 from bleepstore.xml.shapes import CORSConfiguration
 

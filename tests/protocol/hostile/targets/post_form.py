@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator
 from bleepstore.auth.signatures.post_policy import read_policy
 from bleepstore.auth.signatures.sigv4 import SignatureV4
 from bleepstore.errors import S3Error
-from bleepstore.http.forms import MAX_FIELD_BYTES, Form
+from bleepstore.http.bodies.forms import MAX_FIELD_BYTES, Form
 
 from tests.protocol.hostile.exchanges import ACCOUNTS, NOW, exchange, run
 from tests.protocol.hostile.harness import check_error

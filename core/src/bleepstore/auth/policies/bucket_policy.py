@@ -26,8 +26,9 @@ from typing import Any
 
 from bleepstore.access import Accounts
 from bleepstore.auth.policies.actions import ACTIONS, LISTEN, OBJECT_ACTIONS
+from bleepstore.auth.policies.conditions.policy_conditions import InvalidCondition, check_actions
+from bleepstore.auth.policies.conditions.policy_variables import pattern_of
 from bleepstore.auth.policies.dialect_policies import read_rewritten
-from bleepstore.auth.policies.policy_conditions import InvalidCondition, check_actions
 from bleepstore.auth.policies.policy_language import (
     EVERYONE,
     PatternSet,
@@ -42,7 +43,6 @@ from bleepstore.auth.policies.policy_language import (
     read_texts,
 )
 from bleepstore.auth.policies.policy_users import Binding
-from bleepstore.auth.policies.policy_variables import pattern_of
 from bleepstore.auth.policies.repeated_sids import with_original_sids
 from bleepstore.auth.policies.service_accounts import is_service_account
 from bleepstore.auth.policy_terms import ARN

@@ -9,9 +9,9 @@ from __future__ import annotations
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.auth.policies import acl
 from bleepstore.auth.policies.acl_controls import ENFORCED, ownership, public_access
-from bleepstore.auth.policies.condition_keys import COPY_SOURCE
+from bleepstore.auth.policies.conditions.condition_keys import COPY_SOURCE
+from bleepstore.auth.policies.conditions.object_facts import acl_facts, upload_facts
 from bleepstore.auth.policies.decision import is_allowed, refusal
-from bleepstore.auth.policies.object_facts import acl_facts, upload_facts
 from bleepstore.auth.policies.object_permissions import (
     READ_ANNOTATIONS,
     READ_OBJECT,

@@ -22,8 +22,13 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from bleepstore.access import Decision
-from bleepstore.auth.policies.policy_conditions import Condition, InvalidCondition, Subject, read_conditions
-from bleepstore.auth.policies.policy_variables import pattern_of, variable_problem
+from bleepstore.auth.policies.conditions.policy_conditions import (
+    Condition,
+    InvalidCondition,
+    Subject,
+    read_conditions,
+)
+from bleepstore.auth.policies.conditions.policy_variables import pattern_of, variable_problem
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access

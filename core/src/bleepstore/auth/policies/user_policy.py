@@ -24,10 +24,11 @@ from functools import cache
 from typing import Any
 
 from bleepstore.access import Decision, Identity, PolicyText, User
-from bleepstore.auth.policies.condition_keys import KEYS
+from bleepstore.auth.policies.conditions.condition_keys import KEYS
+from bleepstore.auth.policies.conditions.policy_conditions import MISMATCH, Subject
+from bleepstore.auth.policies.conditions.policy_variables import escaped, pattern_of
 from bleepstore.auth.policies.dialect_policies import read_rewritten, with_bucket_suffix
 from bleepstore.auth.policies.policy_cache import PolicyCache
-from bleepstore.auth.policies.policy_conditions import MISMATCH, Subject
 from bleepstore.auth.policies.policy_language import (
     EVERYONE,
     Policy,
@@ -39,7 +40,6 @@ from bleepstore.auth.policies.policy_language import (
     read_policy,
     read_root,
 )
-from bleepstore.auth.policies.policy_variables import escaped, pattern_of
 from bleepstore.auth.policies.required_actions import required_actions
 from bleepstore.auth.policy_terms import ARN
 from bleepstore.dialects import Dialect

@@ -7,7 +7,7 @@
     used/AKIA...     the day on which it was used last
     group/writers    a group with its inline policies
     policy/lake      a managed policy with its versions
-    configured/...   what the configuration has applied (:mod:`bleepstore.app.user_changes`)
+    configured/...   what the configuration has applied (:mod:`bleepstore.app.provisioning.user_changes`)
 
 IAM ignores the case of names, so the names of documents are in lower case. Times are milliseconds since 1970.
 

@@ -1,4 +1,4 @@
-"""The CORS rules of a bucket. :mod:`bleepstore.s3.cors_headers` applies them to requests.
+"""The CORS rules of a bucket. :mod:`bleepstore.s3.headers.cors_headers` applies them to requests.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketCors.html and its relatives.
 """
@@ -10,7 +10,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.http.headers import is_header
 from bleepstore.s3.bucket.configuration import Configuration
-from bleepstore.s3.cors_headers import CORS_DOCUMENT, METHODS
+from bleepstore.s3.headers.cors_headers import CORS_DOCUMENT, METHODS
 from bleepstore.xml.shapes import CORSConfiguration, CORSRule
 
 MAX_RULES = 100

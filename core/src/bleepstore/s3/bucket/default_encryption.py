@@ -12,7 +12,7 @@ from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_C, SSE_KMS,
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.dialect_check import follows_minio
-from bleepstore.s3.encryption_headers import MAX_KEY_NAME
+from bleepstore.s3.headers.encryption_headers import MAX_KEY_NAME
 from bleepstore.xml.shapes import (
     BlockedEncryptionTypes,
     ServerSideEncryptionByDefault,

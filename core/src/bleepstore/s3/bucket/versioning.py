@@ -11,7 +11,7 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.object_headers import reject_mfa
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.s3.bucket.configuration import Configuration
-from bleepstore.s3.replica_headers import identity_header
+from bleepstore.s3.other_servers.replica_headers import identity_header
 from bleepstore.xml.shapes import VersioningConfiguration
 
 

@@ -17,9 +17,9 @@ from bleepstore.errors import S3Error
 from bleepstore.events import Event
 from bleepstore.exchange import Exchange
 from bleepstore.fairness.holders import current_holder
-from bleepstore.http.cycle import RequestCycle
+from bleepstore.http.bodies.request_body import RequestBody
+from bleepstore.http.connections.cycle import RequestCycle
 from bleepstore.http.rehearsal_hooks import clock_offset
-from bleepstore.http.request_body import RequestBody
 from bleepstore.metadata import BucketRecord, MetadataBusy
 from bleepstore.metadata.watch_commands import ALL_BUCKETS, WatchReads
 from bleepstore.s3.authorization import authorize_again, denied, may_have_changed

@@ -9,10 +9,10 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.dates import iso_time
 from bleepstore.http.object_headers import metadata_headers
 from bleepstore.s3.arguments import MAX_INTEGER, integer
-from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.documents import document
-from bleepstore.s3.encryption_headers import key_of_upload
-from bleepstore.s3.lifecycle_headers import abort_headers
+from bleepstore.s3.headers.checksum_headers import checksum_fields
+from bleepstore.s3.headers.encryption_headers import key_of_upload
+from bleepstore.s3.headers.lifecycle_headers import abort_headers
 from bleepstore.s3.listing.paging import SHORT_PAGE, initiator_element, owner_element, page_size
 from bleepstore.s3.upload.part import pending_upload
 from bleepstore.turns import next_turn

@@ -14,8 +14,8 @@ from bleepstore.metadata import Listing, ObjectEntry, ObjectRecord, VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.plugin import ListingSpec, ObjectDetails
 from bleepstore.s3.authorization import may_read_headers, may_read_tags
-from bleepstore.s3.encryption_headers import encryption_headers
-from bleepstore.s3.lock_headers import is_locked, lock_headers
+from bleepstore.s3.headers.encryption_headers import encryption_headers
+from bleepstore.s3.headers.lock_headers import is_locked, lock_headers
 from bleepstore.turns import in_turns
 from bleepstore.xml import escape
 

@@ -20,17 +20,17 @@ from bleepstore.objects.annotation_values import decrypt_value, encrypt_value
 from bleepstore.objects.store import DEFAULT_ALGORITHM
 from bleepstore.s3.annotation_rules import check_encryption, requested_name, requested_prefix
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.checksum_headers import checksum_headers
 from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range
 from bleepstore.s3.documents import document, in_time
-from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers
 from bleepstore.s3.event_origin import event_origin
+from bleepstore.s3.headers.checksum_headers import checksum_headers
+from bleepstore.s3.headers.encryption_headers import ALGORITHM, encryption_headers
+from bleepstore.s3.headers.lock_headers import bypasses
+from bleepstore.s3.headers.version_headers import read_version
 from bleepstore.s3.listing.paging import make_token, page_size, read_token
-from bleepstore.s3.lock_headers import bypasses
-from bleepstore.s3.minio_calls import is_minio_sdk
 from bleepstore.s3.object.object_changes import change_object
+from bleepstore.s3.other_servers.minio_calls import is_minio_sdk
 from bleepstore.s3.requested_version import VERSION_ID
-from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.shapes import AnnotationEntry, ListObjectAnnotationsOutput, PutObjectAnnotationOutput
 
 MAX_VALUE_BYTES = 1024 * 1024

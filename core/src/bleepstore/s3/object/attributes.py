@@ -13,12 +13,12 @@ from bleepstore.metadata import ObjectRecord
 from bleepstore.objects.checksums import COMPOSITE
 from bleepstore.s3.arguments import MAX_INTEGER, integer
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import document
-from bleepstore.s3.encryption_headers import key_of_read
+from bleepstore.s3.headers.checksum_headers import checksum_fields
+from bleepstore.s3.headers.encryption_headers import key_of_read
+from bleepstore.s3.headers.version_headers import read_version
 from bleepstore.s3.listing.paging import PAGE
-from bleepstore.s3.version_headers import read_version
 from bleepstore.storage import BlobMissing
 from bleepstore.xml.shapes import (
     Checksum,

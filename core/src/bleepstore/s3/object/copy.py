@@ -32,17 +32,17 @@ from bleepstore.s3.authorization import (
     may_have_changed,
     may_read_tags,
 )
-from bleepstore.s3.checksum_headers import checksum_fields, requested_algorithm
 from bleepstore.s3.copy_operations import check_size, copy_reply, read_source, source_state
 from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import document
-from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers, requested_encryption
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.lock_headers import lock_from_headers
+from bleepstore.s3.headers.checksum_headers import checksum_fields, requested_algorithm
+from bleepstore.s3.headers.encryption_headers import ALGORITHM, encryption_headers, requested_encryption
+from bleepstore.s3.headers.lock_headers import lock_from_headers
+from bleepstore.s3.headers.version_headers import written_version
 from bleepstore.s3.object.put import reject_part_number
-from bleepstore.s3.replica_headers import default_class
+from bleepstore.s3.other_servers.replica_headers import default_class
 from bleepstore.s3.tags import tag_pairs, tags_from_header
-from bleepstore.s3.version_headers import written_version
 from bleepstore.xml.shapes import CopyObjectResult
 
 REDIRECT = "x-amz-website-redirect-location"

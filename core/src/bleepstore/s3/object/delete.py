@@ -40,8 +40,8 @@ from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.error_replies import FAULTS, OUTAGES, s3_error
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.lock_headers import bypasses, wants_bypass
-from bleepstore.s3.replica_headers import REPLICATE_DELETE, requested_replica
+from bleepstore.s3.headers.lock_headers import bypasses, wants_bypass
+from bleepstore.s3.other_servers.replica_headers import REPLICATE_DELETE, requested_replica
 from bleepstore.s3.requested_version import DELETE_MARKER, VERSION_ID, check_version_id, version_id
 from bleepstore.storage import AccessRefused, NotMounted, ReadOnly
 from bleepstore.turns import in_turns, next_turn

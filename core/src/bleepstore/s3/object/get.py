@@ -28,16 +28,16 @@ from bleepstore.metadata import Checksum, ObjectRecord
 from bleepstore.metadata.replication import TRACKED
 from bleepstore.objects.store import CHANGED
 from bleepstore.s3.authorization import authorize_again, may_read_tags
-from bleepstore.s3.checksum_headers import checksum_headers
 from bleepstore.s3.dialect_check import follows_minio
-from bleepstore.s3.encryption_headers import encryption_headers, key_of_read
-from bleepstore.s3.lifecycle_headers import expiration_headers
-from bleepstore.s3.lock_headers import is_locked, lock_headers
-from bleepstore.s3.minio_calls import is_minio_sdk
-from bleepstore.s3.replica_headers import status_header
+from bleepstore.s3.headers.checksum_headers import checksum_headers
+from bleepstore.s3.headers.encryption_headers import encryption_headers, key_of_read
+from bleepstore.s3.headers.lifecycle_headers import expiration_headers
+from bleepstore.s3.headers.lock_headers import is_locked, lock_headers
+from bleepstore.s3.headers.version_headers import read_version
+from bleepstore.s3.other_servers.minio_calls import is_minio_sdk
+from bleepstore.s3.other_servers.replica_headers import status_header
 from bleepstore.s3.tags import tag_count
 from bleepstore.s3.upload.part import part_number
-from bleepstore.s3.version_headers import read_version
 from bleepstore.storage import BlobMissing, Unavailable
 
 OVERRIDES = {

@@ -10,10 +10,10 @@ from bleepstore.exchange import Exchange, Reply
 from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.commands import LockVersion
 from bleepstore.s3.documents import document, read_document
-from bleepstore.s3.lock_headers import HOLDS
+from bleepstore.s3.headers.lock_headers import HOLDS
 from bleepstore.s3.object.object_changes import authorize_facts, change_object
 from bleepstore.s3.object.retention import check_bucket
-from bleepstore.s3.replica_headers import is_replicated_change
+from bleepstore.s3.other_servers.replica_headers import is_replicated_change
 from bleepstore.xml.shapes import LegalHold
 
 

@@ -32,7 +32,7 @@ async def put_object_acl(x: Exchange) -> Reply:
         if (
             x.identity.service is not None
         ):  # replicas get their ACL as a document, which has no condition keys
-            from bleepstore.auth.policies.object_facts import acl_facts
+            from bleepstore.auth.policies.conditions.object_facts import acl_facts
 
             await authorize_facts(
                 x, acl_facts(stored, x.loaded_object.properties.owner, x.loaded_bucket.owner)

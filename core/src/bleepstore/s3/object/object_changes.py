@@ -14,7 +14,7 @@ from bleepstore.metadata import ObjectRecord, Reason, Refused
 from bleepstore.metadata.commands import Command, PutObjectDocument
 from bleepstore.s3.authorization import authorize_again, authorize_key
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.replica_headers import REPLICATE_OBJECT, REPLICATE_TAGS, is_replicated_change
+from bleepstore.s3.other_servers.replica_headers import REPLICATE_OBJECT, REPLICATE_TAGS, is_replicated_change
 
 MAX_ATTEMPTS = 100
 """Maximum number of attempts. If a client overwrites the object continuously, most attempts fail."""

@@ -10,9 +10,9 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.authorization import may_read_tags
 from bleepstore.s3.documents import document, read_document
+from bleepstore.s3.headers.version_headers import read_version
 from bleepstore.s3.object.object_changes import authorize_facts, put_object_document
 from bleepstore.s3.tags import ADD_TAGS_HEADER, object_tags, tag_pairs, tagging, with_tags
-from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.shapes import Tagging
 
 

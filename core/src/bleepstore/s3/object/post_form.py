@@ -15,9 +15,9 @@ from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.auth.signatures.post_policy import PostPolicy, read_policy
 from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import Body, Exchange, Reply
+from bleepstore.http.bodies.forms import FILENAME, MAX_FIELD_BYTES, Form, FormFile
 from bleepstore.http.dates import parse_amz_date
 from bleepstore.http.entrance import enter_share
-from bleepstore.http.forms import FILENAME, MAX_FIELD_BYTES, Form, FormFile
 from bleepstore.http.headers import is_header
 from bleepstore.http.object_headers import SYSTEM_HEADERS
 from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
@@ -25,8 +25,8 @@ from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.content_range import CONTENT_RANGE
 from bleepstore.s3.documents import XML_TYPE, in_time
-from bleepstore.s3.foreign_requests import refuse_foreign_fields
 from bleepstore.s3.object.put import put_object
+from bleepstore.s3.other_servers.foreign_requests import refuse_foreign_fields
 from bleepstore.s3.tags import object_tags
 from bleepstore.xml.shapes import PostResponse, Tagging
 

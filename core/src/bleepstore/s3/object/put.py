@@ -24,15 +24,19 @@ from bleepstore.metadata._default_class import TIERING_BY_DEFAULT
 from bleepstore.metadata.commands import CommitObject
 from bleepstore.objects.store import NewObject
 from bleepstore.s3.authorization import authorize_received, may_have_changed
-from bleepstore.s3.checksum_headers import checksum_headers
 from bleepstore.s3.content_range import CONTENT_RANGE, check_content_range, check_received_range
-from bleepstore.s3.encryption_headers import encryption_headers, requested_encryption
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.lock_headers import lock_from_headers
-from bleepstore.s3.replica_headers import default_class, reject_existing_replica, requested_replica
-from bleepstore.s3.replica_protocol import REPLICA
+from bleepstore.s3.headers.checksum_headers import checksum_headers
+from bleepstore.s3.headers.encryption_headers import encryption_headers, requested_encryption
+from bleepstore.s3.headers.lock_headers import lock_from_headers
+from bleepstore.s3.headers.version_headers import written_version
+from bleepstore.s3.other_servers.replica_headers import (
+    default_class,
+    reject_existing_replica,
+    requested_replica,
+)
+from bleepstore.s3.other_servers.replica_protocol import REPLICA
 from bleepstore.s3.tags import tags_from_header
-from bleepstore.s3.version_headers import written_version
 
 
 async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:

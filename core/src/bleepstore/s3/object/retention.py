@@ -6,7 +6,7 @@ Whether a retention may be changed is decided in ``sqlite.apply.version_locks``.
 
 from __future__ import annotations
 
-from bleepstore.auth.policies.condition_keys import remaining_days
+from bleepstore.auth.policies.conditions.condition_keys import remaining_days
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.dates import iso_time
@@ -15,9 +15,9 @@ from bleepstore.metadata.commands import LockVersion
 from bleepstore.metadata.default_retention import MODES
 from bleepstore.s3.documents import document, read_document
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.lock_headers import bypasses, is_locked, retention_end
+from bleepstore.s3.headers.lock_headers import bypasses, is_locked, retention_end
 from bleepstore.s3.object.object_changes import authorize_facts, change_object
-from bleepstore.s3.replica_headers import is_replicated_change
+from bleepstore.s3.other_servers.replica_headers import is_replicated_change
 from bleepstore.xml.shapes import Retention
 
 

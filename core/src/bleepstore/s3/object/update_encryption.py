@@ -16,7 +16,7 @@ from bleepstore.metadata.encryption import SSE_KMS, SSE_S3, Encryption
 from bleepstore.objects.store import CHANGED
 from bleepstore.s3.authorization import authorize_again
 from bleepstore.s3.documents import read_document
-from bleepstore.s3.encryption_headers import KMS_KEY
+from bleepstore.s3.headers.encryption_headers import KMS_KEY
 from bleepstore.s3.object.object_changes import authorize_facts
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.xml.shapes import ObjectEncryption

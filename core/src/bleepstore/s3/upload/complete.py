@@ -36,17 +36,17 @@ from bleepstore.objects.checksums import (
     parse_value,
 )
 from bleepstore.objects.store import DEFAULT_ALGORITHM
-from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.content_range import MIN_PART_BYTES
 from bleepstore.s3.documents import document, read_body
-from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.s3.event_origin import event_origin
-from bleepstore.s3.minio_calls import is_minio_sdk
-from bleepstore.s3.replica_headers import requested_replica
-from bleepstore.s3.replica_protocol import REPLICA
+from bleepstore.s3.headers.checksum_headers import checksum_fields
+from bleepstore.s3.headers.encryption_headers import encryption_headers, key_of_upload
+from bleepstore.s3.headers.version_headers import written_version
+from bleepstore.s3.other_servers.minio_calls import is_minio_sdk
+from bleepstore.s3.other_servers.replica_headers import requested_replica
+from bleepstore.s3.other_servers.replica_protocol import REPLICA
 from bleepstore.s3.slow_reply import keep_alive_until
 from bleepstore.s3.upload.part import MAX_PARTS
-from bleepstore.s3.version_headers import written_version
 from bleepstore.storage import BlobMissing
 from bleepstore.upkeep.known_damage import KnownDamage
 from bleepstore.xml.shapes import CompletedPart, CompleteMultipartUpload, CompleteMultipartUploadResult

@@ -22,9 +22,9 @@ from bleepstore.objects.body import BodyStream
 from bleepstore.objects.checksums import ALGORITHMS
 from bleepstore.objects.store import CHANGED
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.encryption_headers import ALGORITHM, encryption_headers
+from bleepstore.s3.headers.encryption_headers import ALGORITHM, encryption_headers
+from bleepstore.s3.headers.version_headers import read_version
 from bleepstore.s3.upload.part import part_number
-from bleepstore.s3.version_headers import read_version
 from bleepstore.storage import BlobMissing, Unavailable
 
 MAX_ATTEMPTS = 5

@@ -22,7 +22,7 @@ from bleepstore.s3.content_range import (
     check_received_range,
     check_start_of_part,
 )
-from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
+from bleepstore.s3.headers.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.storage import BlobMissing
 
 MAX_PARTS = 10_000

@@ -13,10 +13,10 @@ from bleepstore.metadata.commands import CopyPart
 from bleepstore.objects.derived_commands import commit_of_part_copy
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewPart
 from bleepstore.s3.authorization import authorize_received, load_source, may_have_changed
-from bleepstore.s3.checksum_headers import checksum_fields
 from bleepstore.s3.copy_operations import check_size, copy_reply, read_source, source_state
 from bleepstore.s3.documents import document
-from bleepstore.s3.encryption_headers import encryption_headers, key_of_upload
+from bleepstore.s3.headers.checksum_headers import checksum_fields
+from bleepstore.s3.headers.encryption_headers import encryption_headers, key_of_upload
 from bleepstore.s3.upload.part import part_number, pending_upload
 from bleepstore.xml.shapes import CopyPartResult
 

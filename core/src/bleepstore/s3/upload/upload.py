@@ -16,13 +16,13 @@ from bleepstore.metadata import ObjectProperties, Reason, Refused, UploadRecord
 from bleepstore.metadata.commands import AbortUpload, CreateUpload
 from bleepstore.objects.checksums import upload_type
 from bleepstore.s3.authorization import IF_INITIATED, authorize_again, is_idempotent_abort
-from bleepstore.s3.checksum_headers import requested_algorithm
 from bleepstore.s3.documents import document
-from bleepstore.s3.encryption_headers import encryption_headers, requested_encryption
-from bleepstore.s3.lifecycle_headers import abort_headers
-from bleepstore.s3.lock_headers import lock_from_headers
-from bleepstore.s3.replica_headers import default_class, reject_existing_replica
-from bleepstore.s3.replica_protocol import UUID
+from bleepstore.s3.headers.checksum_headers import requested_algorithm
+from bleepstore.s3.headers.encryption_headers import encryption_headers, requested_encryption
+from bleepstore.s3.headers.lifecycle_headers import abort_headers
+from bleepstore.s3.headers.lock_headers import lock_from_headers
+from bleepstore.s3.other_servers.replica_headers import default_class, reject_existing_replica
+from bleepstore.s3.other_servers.replica_protocol import UUID
 from bleepstore.s3.tags import tags_from_header
 from bleepstore.s3.upload.part import pending_upload
 from bleepstore.xml.shapes import InitiateMultipartUploadResult
@@ -72,7 +72,7 @@ async def create_multipart_upload(x: Exchange) -> Reply:
 
 
 def _replica_version(x: Exchange) -> str | None:
-    """The version id of a replica from MinIO, as 32 hex digits: see :mod:`bleepstore.s3.minio_replicas`."""
+    """The version id of a replica from MinIO, as 32 hex digits: see ``other_servers/minio_replicas.py``."""
     version = x.query.get("versionId", "")
     return version.replace("-", "") if UUID.fullmatch(version) else None
 

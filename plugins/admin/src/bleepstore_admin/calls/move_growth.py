@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from bleepstore.auth.policies.condition_keys import COPY_SOURCE
+from bleepstore.auth.policies.conditions.condition_keys import COPY_SOURCE
+from bleepstore.auth.policies.conditions.object_facts import upload_facts
 from bleepstore.auth.policies.decision import implied_request, is_allowed
-from bleepstore.auth.policies.object_facts import upload_facts
 from bleepstore.auth.policies.object_permissions import READ_OBJECT
 from bleepstore.exchange import Access, Exchange
 from bleepstore.metadata import BucketRecord, ObjectRecord, Usage

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from bleepstore.cli.output import Json, Shown, add_options, answer, table
 from bleepstore.client.blocking import BlockingClient
-from bleepstore.config.setting_values import Place, convert
+from bleepstore.config.parsing.setting_values import Place, convert
 from bleepstore.settings import ByteSize
 from bleepstore.terminal import CommandFailed, counted, format_bytes
 from bleepstore.user_input.bucket_addresses import whole_bucket

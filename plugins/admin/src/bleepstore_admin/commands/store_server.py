@@ -13,7 +13,7 @@ from bleepstore.client import ClientError, HttpTransport
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.config.data_directory import database_path, is_located
 from bleepstore.config.loader import find_file
-from bleepstore.config.server_address import read_address
+from bleepstore.config.server_records.server_address import read_address
 from bleepstore.monitoring.replaced_code import UPGRADED
 from bleepstore.settings import Settings
 from bleepstore.sqlite.directory_locks import has_writer

@@ -7,9 +7,9 @@ from dataclasses import astuple, replace
 
 from bleepstore.access import Identity
 from bleepstore.auth.policies.actions import CHANGING_ACTIONS, OF_VERSIONS, OWN_SERVICE, POLICY_ACTIONS
-from bleepstore.auth.policies.condition_keys import value_of
+from bleepstore.auth.policies.conditions.condition_keys import value_of
+from bleepstore.auth.policies.conditions.policy_conditions import Condition
 from bleepstore.auth.policies.decision import RefusedAccess
-from bleepstore.auth.policies.policy_conditions import Condition
 from bleepstore.auth.policies.policy_language import Policy, Statement
 from bleepstore.auth.policy_terms import ARN, NO_LISTING
 from bleepstore.errors import S3Error

@@ -7,8 +7,8 @@ in the syntax of policies, in which they match no other name.
 from __future__ import annotations
 
 from bleepstore.auth.policies.action_names import is_action_of_aws
-from bleepstore.auth.policies.condition_keys import value_of
-from bleepstore.auth.policies.policy_variables import escaped
+from bleepstore.auth.policies.conditions.condition_keys import value_of
+from bleepstore.auth.policies.conditions.policy_variables import escaped
 from bleepstore.auth.policy_terms import NO_LISTING
 from bleepstore.exchange import Access
 

@@ -12,7 +12,7 @@ from os.path import commonprefix
 from typing import NamedTuple
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.auth.policies.condition_keys import value_of
+from bleepstore.auth.policies.conditions.condition_keys import value_of
 from bleepstore.auth.policies.decision import implied_request
 from bleepstore.auth.policies.named_folders import listed_prefixes, literal_start
 from bleepstore.auth.policies.object_permissions import READ_OBJECT

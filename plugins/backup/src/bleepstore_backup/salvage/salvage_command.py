@@ -25,7 +25,8 @@ from bleepstore_backup.folder import DATABASE, check_outside, failures, places_o
 from bleepstore_backup.local_backend import TIMEOUT, disk_timeout
 from bleepstore_backup.opaque_backend import has_opaque_backend
 from bleepstore_backup.restorable_copy import restore_steps
-from bleepstore_backup.restore import SESSIONS_ENDED
+from bleepstore_backup.restores.restore import SESSIONS_ENDED
+from bleepstore_backup.restores.trial import TRIAL
 from bleepstore_backup.salvage.new_disks import check_folders
 from bleepstore_backup.salvage.new_store import Outcome, build
 from bleepstore_backup.salvage.old_store import opened
@@ -34,7 +35,6 @@ from bleepstore_backup.salvage.server_configuration import ServerConfiguration
 from bleepstore_backup.salvage.url_backup import FOLDER, with_backup_at_url
 from bleepstore_backup.settings import add_key_option, is_url
 from bleepstore_backup.store_location import location_lines
-from bleepstore_backup.trial import TRIAL
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -17,17 +17,17 @@ from bleepstore.storage.disk_files import is_present, make_folder
 from bleepstore.terminal import CommandFailed, print_error
 
 from bleepstore_backup.blobs import started
-from bleepstore_backup.copy_to_disks import copy_from_backup
 from bleepstore_backup.folder import DATABASE, OBJECTS
 from bleepstore_backup.local_backend import LocalBackend
+from bleepstore_backup.restores.copy_to_disks import copy_from_backup
 from bleepstore_backup.salvage.old_store import OldStore
-from bleepstore_backup.targets.downloading import (
+from bleepstore_backup.targets.files import TargetFailed
+from bleepstore_backup.targets.point_selection import describe_point
+from bleepstore_backup.targets.restores.downloading import (
     PointBlobs,
     download_database,
     opened_backup,
 )
-from bleepstore_backup.targets.files import TargetFailed
-from bleepstore_backup.targets.point_selection import describe_point
 
 FOLDER = "downloaded-backup"
 """A salvage keeps this folder in the new directory. If the target fails, it stays for the next attempt."""

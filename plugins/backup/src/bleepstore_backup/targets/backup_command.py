@@ -47,27 +47,27 @@ from bleepstore.terminal import (
     print_outcome,
 )
 
-from bleepstore_backup.destination import Destination, only_metadata, place_of, place_warnings
 from bleepstore_backup.folder import Contents, check_owner, failures, places_of
 from bleepstore_backup.restorable_copy import damage_behind, damage_remedy
-from bleepstore_backup.run_record import end_backups, note_time, record_damage
+from bleepstore_backup.saving.destination import Destination, only_metadata, place_of, place_warnings
+from bleepstore_backup.saving.run_record import end_backups, note_time, record_damage
 from bleepstore_backup.settings import spelling_of
 from bleepstore_backup.store_location import explaining_other_store
 from bleepstore_backup.targets.files import TargetFiles
 from bleepstore_backup.targets.local_record import LocalRecord, locked_record
-from bleepstore_backup.targets.location_checks import (
+from bleepstore_backup.targets.opening import key_file_of, opened_target
+from bleepstore_backup.targets.points import Point
+from bleepstore_backup.targets.saving.location_checks import (
     check_places,
     checked_destination,
     service_destination,
     service_of,
 )
-from bleepstore_backup.targets.opening import key_file_of, opened_target
-from bleepstore_backup.targets.points import Point
-from bleepstore_backup.targets.run import Run
-from bleepstore_backup.targets.source_store import opened_source
+from bleepstore_backup.targets.saving.run import Run
+from bleepstore_backup.targets.saving.source_store import opened_source
+from bleepstore_backup.targets.saving.work_files import in_background, remove_work_files
 from bleepstore_backup.targets.termination import cancelled_by_sigterm, ended_by_sigterm
 from bleepstore_backup.targets.upkeep.after_run import Upkeep
-from bleepstore_backup.targets.work_files import in_background, remove_work_files
 
 _MIN_READING_SECONDS = 300
 _SMALL_DATABASE = 16 * 2**20

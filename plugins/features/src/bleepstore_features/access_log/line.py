@@ -18,7 +18,7 @@ from bleepstore.access import Identity, Scope
 from bleepstore.auth.refusal_reasons import session_suffix
 from bleepstore.errors import CODES
 from bleepstore.exchange import EndedReply, Exchange
-from bleepstore.http.cycle import RequestCycle
+from bleepstore.http.connections.cycle import RequestCycle
 from bleepstore.metadata import BucketRecord
 from bleepstore.secret import without_customer_keys
 

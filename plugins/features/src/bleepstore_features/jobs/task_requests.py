@@ -20,7 +20,7 @@ from bleepstore.http.headers import is_header
 from bleepstore.http.object_headers import metadata_headers, storage_class
 from bleepstore.metadata.default_retention import MODES
 from bleepstore.metadata.job_records import JobTask
-from bleepstore.s3.lock_headers import BYPASS_HEADER, HOLDS
+from bleepstore.s3.headers.lock_headers import BYPASS_HEADER, HOLDS
 from bleepstore.s3.tags import ADD_TAGS_HEADER, object_tags
 from bleepstore.xml import job_shapes, shapes
 from bleepstore.xml.elements import Element, elements

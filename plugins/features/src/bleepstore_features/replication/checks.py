@@ -26,7 +26,7 @@ from bleepstore.metadata.replication_rules import ENABLED, ParsedReplicationRule
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import check_key
 from bleepstore.s3.authorization import authorize_again, may_have_changed
-from bleepstore.s3.replica_protocol import stores_replicas
+from bleepstore.s3.other_servers.replica_protocol import stores_replicas
 from bleepstore.s3.tags import object_tags
 from bleepstore.turns import in_turns
 from bleepstore.xml import shapes

@@ -21,7 +21,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.replication import TargetState
 from bleepstore.s3.entry import SCOPE_SERVICES
-from bleepstore.s3.replica_protocol import IDENTITY, SERVER, identity
+from bleepstore.s3.other_servers.replica_protocol import IDENTITY, SERVER, identity
 
 from bleepstore_features.replication.failures import unusable
 from bleepstore_features.replication.remote_target import USER_AGENT, remote_target

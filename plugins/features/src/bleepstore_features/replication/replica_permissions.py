@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from bleepstore.access import Authentication, Decision, Identity, ServiceCaller
-from bleepstore.auth.policies.object_facts import upload_facts
+from bleepstore.auth.policies.conditions.object_facts import upload_facts
 from bleepstore.auth.policies.policy_authorizer import PolicyAuthorizer
 from bleepstore.auth.policies.policy_language import Policy
 from bleepstore.auth.policies.required_actions import required_actions

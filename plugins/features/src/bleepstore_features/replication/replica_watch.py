@@ -32,7 +32,7 @@ from bleepstore.metadata.replication import (
 )
 from bleepstore.metadata.replication_rules import Rules, read_rules
 from bleepstore.monitoring.failing_work import report_crash
-from bleepstore.s3.replica_protocol import identity
+from bleepstore.s3.other_servers.replica_protocol import identity
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 

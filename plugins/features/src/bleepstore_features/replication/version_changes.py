@@ -13,8 +13,8 @@ from bleepstore.http.dates import iso_time
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.replication import ACL, LEGAL_HOLD, RETENTION, TAGS
 from bleepstore.objects.annotation_values import decrypt_value
-from bleepstore.s3.lock_headers import BYPASS_HEADER
-from bleepstore.s3.replica_protocol import CHANGE, REPLICA
+from bleepstore.s3.headers.lock_headers import BYPASS_HEADER
+from bleepstore.s3.other_servers.replica_protocol import CHANGE, REPLICA
 from bleepstore.s3.tags import tagging
 from bleepstore.xml import shapes
 

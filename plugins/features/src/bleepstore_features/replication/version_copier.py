@@ -31,8 +31,8 @@ from bleepstore.metadata.replication import (
 from bleepstore.metadata.replication_commands import RecordAttempt
 from bleepstore.metadata.replication_rules import ParsedReplicationRule, Rules, read_rules
 from bleepstore.metadata.version_ids import NULL_VERSION
-from bleepstore.s3 import replica_protocol
-from bleepstore.s3.replica_protocol import SOURCE_VERSION
+from bleepstore.s3.other_servers import replica_protocol
+from bleepstore.s3.other_servers.replica_protocol import SOURCE_VERSION
 from bleepstore.upkeep.known_damage import recording_damage
 
 from bleepstore_features.replication import version_upload

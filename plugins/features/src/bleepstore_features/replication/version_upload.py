@@ -26,7 +26,7 @@ from bleepstore.metadata.replication_rules import ParsedReplicationRule
 from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT
 from bleepstore.objects.server_body import MD5
 from bleepstore.objects.store import ObjectStore
-from bleepstore.s3.replica_protocol import REPLICA, SOURCE_VERSION
+from bleepstore.s3.other_servers.replica_protocol import REPLICA, SOURCE_VERSION
 from bleepstore.storage import BlobMissing
 from bleepstore.xml.shapes import CompletedPart, CompleteMultipartUpload
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 from bleepstore.access import AclRight, Authentication, Decision, Identity, Permission, Scope, ServiceCaller
 from bleepstore.auth.policies.actions import POLICY
-from bleepstore.auth.policies.object_facts import acl_facts, upload_facts
+from bleepstore.auth.policies.conditions.object_facts import acl_facts, upload_facts
 from bleepstore.auth.policies.policy_authorizer import PolicyAuthorizer
 from bleepstore.auth.policies.policy_language import Policy
 from bleepstore.errors import S3Error

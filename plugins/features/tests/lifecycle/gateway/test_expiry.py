@@ -5,7 +5,7 @@ import hashlib
 from dataclasses import replace
 
 import pytest
-from bleepstore.app.provisioning import check_buckets
+from bleepstore.app.provisioning.configured_buckets import check_buckets
 from bleepstore.errors import S3Error
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings

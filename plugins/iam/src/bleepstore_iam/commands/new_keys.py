@@ -9,7 +9,7 @@ from getpass import getpass
 from bleepstore.auth.users.chosen_keys import check_access_key, check_secret_key
 from bleepstore.cli.text_files import STANDARD_INPUT, read_text
 from bleepstore.client.blocking import BlockingClient, Refusal, text
-from bleepstore.config.key_mistakes import key_mistakes
+from bleepstore.config.parsing.key_mistakes import key_mistakes
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed, can_ask, print_error
 from bleepstore.user_input.time_arguments import FUTURE, utc_moment

@@ -106,7 +106,7 @@ def limiting_policy(rights: Sequence[str], file: str | None) -> str | None:
 
 def _note_mistakes(file: str, policy: str) -> None:
     from bleepstore.auth.policies.policy_mistakes import policy_mistakes
-    from bleepstore.config.file import json_lines
+    from bleepstore.config.parsing.file import json_lines
     from bleepstore.config.user_checks import policy_fault  # it imports most of IAM
 
     if not policy_fault(policy.strip()):  # the server reports an invalid policy

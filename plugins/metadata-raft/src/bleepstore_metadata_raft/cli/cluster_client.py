@@ -11,21 +11,21 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import CommandFailed, format_duration
 
-from bleepstore_metadata_raft.cluster_status import (
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.network.internal_http.tls import client_context
+from bleepstore_metadata_raft.network.node_discovery import ANY, join_address, split_address
+from bleepstore_metadata_raft.replication.log_zones import large_zone_warnings
+from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.status.cluster_status import (
     ANSWER_TIMEOUT,
     ClusterStatus,
     NodeStatus,
     ask_statuses,
     cluster_status,
 )
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.internal_http.tls import client_context
-from bleepstore_metadata_raft.log_zones import large_zone_warnings
-from bleepstore_metadata_raft.membership import Member, Membership
-from bleepstore_metadata_raft.node_discovery import ANY, join_address, split_address
-from bleepstore_metadata_raft.node_site import Site
-from bleepstore_metadata_raft.settings import ClusterSettings
 
 SERVICE_TIMEOUT = 15.0
 """Seconds to wait for a node in service. During the election of a leader there is none."""

@@ -28,10 +28,10 @@ from bleepstore.storage import StorageFault
 from bleepstore.terminal import DONE, CommandFailed, LiveLines, print_result, table
 from bleepstore.turns import cancel_all
 
-from bleepstore_metadata_raft.child_process import start_child
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, cluster_status
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.membership import Member, Membership
+from bleepstore_metadata_raft.log.nats.child_process import start_child
+from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, cluster_status
 
 HOST = "127.0.0.1"
 CONSOLE = 50

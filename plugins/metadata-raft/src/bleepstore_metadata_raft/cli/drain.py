@@ -21,9 +21,9 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, find_node, status_in_service
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 SILENCE = 60.0
 """Seconds for which the node may be away, for example for a restart, before the command ends."""

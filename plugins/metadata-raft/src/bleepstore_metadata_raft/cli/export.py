@@ -35,10 +35,10 @@ from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_ser
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.metadata_copy import fetch_copy
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy
 
 PASSES = 5
 """Maximum number of copies of the database. A new one is needed if files were deleted in the meantime."""

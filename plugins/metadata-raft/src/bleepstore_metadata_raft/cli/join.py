@@ -14,8 +14,8 @@ from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, prin
 from bleepstore_metadata_raft.cli.cluster_client import client_of, status_in_service
 from bleepstore_metadata_raft.cli.leave import stopped_node
 from bleepstore_metadata_raft.cli.remove import FORCE, remove
-from bleepstore_metadata_raft.cluster_status import NodeStatus
-from bleepstore_metadata_raft.node_identity import identity, identity_path, renew
+from bleepstore_metadata_raft.membership.node_identity import identity, identity_path, renew
+from bleepstore_metadata_raft.status.cluster_status import NodeStatus
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -22,10 +22,10 @@ from bleepstore.sqlite.wal_damage import DamagedLog, check_log
 from bleepstore.terminal import DONE, NO_STORE, CommandFailed, add_json_option, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import check_engine
-from bleepstore_metadata_raft.log_name import log_name_path
-from bleepstore_metadata_raft.log_role import log_folder, role_path
-from bleepstore_metadata_raft.node_identity import drain_path, identity_path, removal_path
-from bleepstore_metadata_raft.stored_node import stored_node
+from bleepstore_metadata_raft.log.log_name import log_name_path
+from bleepstore_metadata_raft.membership.node_identity import drain_path, identity_path, removal_path
+from bleepstore_metadata_raft.replication.log_role import log_folder, role_path
+from bleepstore_metadata_raft.replication.stored_node import stored_node
 
 OTHER_FILES = (
     "Some files may exist only on the other nodes. Keep their objects/ directories until `bleepstore scrub`, "

@@ -20,9 +20,9 @@ from bleepstore_metadata_raft.cli.cluster_client import (
     status_of,
     warnings,
 )
-from bleepstore_metadata_raft.cluster_status import ClusterStatus
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus
 
 FORCE = "remove the node even if it holds the last copy of some files"
 UNCHECKED = "no node in service runs a release that can check whether files would lose their last copy"

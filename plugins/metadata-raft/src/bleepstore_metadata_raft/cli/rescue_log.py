@@ -21,11 +21,11 @@ from bleepstore.terminal import (
 )
 
 from bleepstore_metadata_raft.cli.cluster_client import SERVICE_TIMEOUT, client_of, status_in_service
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.log_rescue import first_step
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.nats_quorum import Quorum
+from bleepstore_metadata_raft.log.nats.nats_quorum import Quorum
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.problems.log_rescue import first_step
 
 REMOVAL_TIMEOUT = 240.0
 """Seconds for which the command waits. NATS restores the quorum after five minutes."""

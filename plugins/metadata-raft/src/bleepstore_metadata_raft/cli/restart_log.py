@@ -12,11 +12,11 @@ from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, counted, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, status_of
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.log_recovery import LogPosition, ask_position
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.startup.log_recovery import LogPosition, ask_position
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 SERVICE_TIMEOUT = 300.0
 """Seconds for which the command waits until the nodes have copied the database and are in service."""

@@ -19,11 +19,11 @@ from bleepstore_metadata_raft.cli.cluster_client import (
     status_of_first_store,
     warnings,
 )
-from bleepstore_metadata_raft.cluster_status import ClusterStatus, NodeStatus
-from bleepstore_metadata_raft.files.node_shares import NodeShares
-from bleepstore_metadata_raft.node_site import Site
-from bleepstore_metadata_raft.other_nodes import ask_problems, silent
-from bleepstore_metadata_raft.other_stores import SEPARATE_STORES, separate_stores
+from bleepstore_metadata_raft.files.reports.node_shares import NodeShares
+from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.problems.other_stores import SEPARATE_STORES, separate_stores
+from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
+from bleepstore_metadata_raft.status.other_nodes import ask_problems, silent
 
 
 def configure(parser: ArgumentParser) -> None:

@@ -25,7 +25,7 @@ from bleepstore.turns import in_turns
 from bleepstore_metadata_raft.files.blob_names import NAME
 from bleepstore_metadata_raft.files.slow_answers import with_spaces
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Routes, as_json
+from bleepstore_metadata_raft.network.internal_http.server import Answer, Incoming, Routes, as_json
 
 VERIFY_TIMEOUT = 60.0
 """Seconds after which a disk counts as hanging, in addition to those for the size of the copy."""

@@ -40,8 +40,8 @@ from bleepstore_metadata_raft.files.shared_storage import SharedStorage
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader
 from bleepstore_metadata_raft.files.temporary_copies import SurplusReporter
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
-from bleepstore_metadata_raft.internal_http.client import Call, Client
-from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Call, Client
 
 T = TypeVar("T")
 

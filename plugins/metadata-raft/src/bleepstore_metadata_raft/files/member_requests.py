@@ -22,12 +22,12 @@ from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailabl
 from bleepstore.storage import BackendFailed, Blob, Unavailable
 
 from bleepstore_metadata_raft.files.blob_names import NAME
-from bleepstore_metadata_raft.files.copy_problems import ROUND_WAIT
-from bleepstore_metadata_raft.files.copy_search import CopySearch
-from bleepstore_metadata_raft.files.file_gate import file_state, gate_state
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.repair.copy_search import CopySearch
+from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.reports.copy_problems import ROUND_WAIT
+from bleepstore_metadata_raft.files.reports.file_gate import file_state, gate_state
 from bleepstore_metadata_raft.files.slow_answers import with_spaces
-from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, Routes, as_json
+from bleepstore_metadata_raft.network.internal_http.server import Answer, Incoming, Routes, as_json
 
 
 class MemberRequests:

@@ -9,9 +9,9 @@ from time import monotonic
 from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.files.free_space import SMALL_FILE, UNLIMITED
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 
 MAX_AGE = 1.0
 """Seconds after which a node is asked again."""

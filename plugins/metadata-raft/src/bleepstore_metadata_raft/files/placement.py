@@ -18,7 +18,7 @@ from bleepstore.storage import ENDINGS
 
 from bleepstore_metadata_raft.files.balancing import Balancing, across_zones
 from bleepstore_metadata_raft.files.quotas import SLICE
-from bleepstore_metadata_raft.node_site import DEFAULT_SITE, Sites, zone_of
+from bleepstore_metadata_raft.membership.node_site import DEFAULT_SITE, Sites, zone_of
 
 
 def _hash(ending: int, member: str) -> int:

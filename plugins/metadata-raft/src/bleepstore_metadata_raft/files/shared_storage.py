@@ -23,8 +23,8 @@ from bleepstore.storage import Blob, BlobMissing, StagedBlob, StorageBackend, St
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, read_to_end
 from bleepstore_metadata_raft.files.write_marks import WriteMarks
-from bleepstore_metadata_raft.internal_http.client import Client
-from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Client
 
 CONTENT = b"Do other nodes of the cluster use this storage?\n"
 VISIBLE_AFTER = 5.0

@@ -48,7 +48,7 @@ from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
 from bleepstore_metadata_raft.files.own_copies import OwnCopies
 from bleepstore_metadata_raft.files.spread_blob import SpreadBlob
 from bleepstore_metadata_raft.files.spread_reader import RemoteReader, SpreadReader, read_to_end
-from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.client import Client
 
 SAMPLES = 8
 """Number of files by which a node notices that its disk was emptied."""

@@ -34,8 +34,8 @@ from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFaul
 from bleepstore_metadata_raft.files.copies import Copies, Copy
 from bleepstore_metadata_raft.files.free_space import Claim
 from bleepstore_metadata_raft.files.one_piece_blob import OnePieceBlob
-from bleepstore_metadata_raft.membership import Member
-from bleepstore_metadata_raft.node_site import zone_of
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.node_site import zone_of
 
 ZONE_WAIT = 6.0
 """Seconds for which a write without a copy in another zone waits for its nodes to leave service."""

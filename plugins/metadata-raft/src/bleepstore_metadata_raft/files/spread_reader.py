@@ -8,8 +8,8 @@ from urllib.parse import urlencode
 from bleepstore.storage import Blob, BlobMissing, BlobReader, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.files.blob_names import checked_name
-from bleepstore_metadata_raft.internal_http.client import Call, Client
-from bleepstore_metadata_raft.membership import Member
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Call, Client
 
 Elsewhere = Callable[[Blob, int, int, StorageFault, Sequence[str]], Awaitable["RemoteReader"]]
 """Opens a range of a blob on another node after a fault. The last argument lists members to skip."""

@@ -17,20 +17,26 @@ from bleepstore.storage import ForwardingBackend, StorageBackend
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
-from bleepstore_metadata_raft.files.copy_problems import copy_problems
 from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.member_requests import MemberRequests, shared_storage_routes
-from bleepstore_metadata_raft.files.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
+from bleepstore_metadata_raft.files.reports.copy_problems import copy_problems
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.internal_http.server import Answer, Incoming, InternalServer, Routes, as_json
-from bleepstore_metadata_raft.internal_http.tls import server_context
-from bleepstore_metadata_raft.key_requests import key_routes
-from bleepstore_metadata_raft.log import Generation
-from bleepstore_metadata_raft.log_gate import LogGate
-from bleepstore_metadata_raft.log_rescue import LogRescue
-from bleepstore_metadata_raft.node_identity import drain_path
-from bleepstore_metadata_raft.other_nodes import problem_routes
+from bleepstore_metadata_raft.log.log_contract import Generation
+from bleepstore_metadata_raft.membership.node_identity import drain_path
+from bleepstore_metadata_raft.network.internal_http.server import (
+    Answer,
+    Incoming,
+    InternalServer,
+    Routes,
+    as_json,
+)
+from bleepstore_metadata_raft.network.internal_http.tls import server_context
+from bleepstore_metadata_raft.network.key_requests import key_routes
+from bleepstore_metadata_raft.problems.log_rescue import LogRescue
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.status.log_gate import LogGate
+from bleepstore_metadata_raft.status.other_nodes import problem_routes
 
 
 def may_be_shared(settings: Settings) -> bool:

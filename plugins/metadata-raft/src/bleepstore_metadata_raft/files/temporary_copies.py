@@ -12,7 +12,7 @@ import logging
 
 from bleepstore.storage import Blob, StorageFault
 
-from bleepstore_metadata_raft.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.client import Client
 
 DELAY = 0.2
 """Seconds for which copies are collected for one report."""

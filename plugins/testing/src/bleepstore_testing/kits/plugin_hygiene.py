@@ -22,9 +22,9 @@ from collections.abc import Iterable
 from typing import Any, ClassVar
 
 import pytest
-from bleepstore.app.built_in_names import is_built_in
-from bleepstore.app.discovery import Plugins, discover
-from bleepstore.app.plugin_imports import all_imports, core_imports
+from bleepstore.app.plugins.built_in_names import is_built_in
+from bleepstore.app.plugins.discovery import Plugins, discover
+from bleepstore.app.plugins.plugin_imports import all_imports, core_imports
 from bleepstore.metadata import MetadataEngine
 from bleepstore.old_names.renamed_modules import VERSION_1
 from bleepstore.optional.own_packages import BUNDLED

@@ -18,7 +18,7 @@ from bleepstore.auth.signatures.sigv4_verification import Claim, Signer
 from bleepstore.auth.users.default_keys import READS, DefaultKeyGuard
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Services
-from bleepstore.http.digests import UNCHECKED_CHUNKS
+from bleepstore.http.bodies.digests import UNCHECKED_CHUNKS
 from bleepstore.http.rehearsal_hooks import clock_offset
 from bleepstore.s3.error_replies import CONTROL_PATH
 

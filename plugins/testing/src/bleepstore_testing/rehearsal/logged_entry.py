@@ -8,9 +8,9 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply
+from bleepstore.http.bodies.request_body import Receive
+from bleepstore.http.connections.request_head import Headers
 from bleepstore.http.reply_writer import ReplyWriter
-from bleepstore.http.request_body import Receive
-from bleepstore.http.request_head import Headers
 from bleepstore.s3.entry import S3Entry
 
 from bleepstore_testing.rehearsal.request_log import RequestLog

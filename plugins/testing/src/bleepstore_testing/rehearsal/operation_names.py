@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from bleepstore.admin_calls import AdminError
-from bleepstore.config.setting_values import nearest
+from bleepstore.config.parsing.setting_values import nearest
 from bleepstore.exchange import Services
 from bleepstore.s3.router import OperationTable
 

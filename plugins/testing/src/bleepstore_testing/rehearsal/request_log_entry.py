@@ -9,7 +9,7 @@ from bleepstore.admin_calls import Json
 from bleepstore.errors import CODES, S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.address import parse_copy_source
-from bleepstore.http.cycle import RequestCycle
+from bleepstore.http.connections.cycle import RequestCycle
 from bleepstore.http.reply_writer import ReplyWriter
 from bleepstore_admin.processes import Processes
 from bleepstore_admin.request_log.access_log import user_name

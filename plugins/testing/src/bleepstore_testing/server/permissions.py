@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from copy import deepcopy
 from typing import Any
 
-from bleepstore.auth.policies.policy_variables import escaped
+from bleepstore.auth.policies.conditions.policy_variables import escaped
 from bleepstore.auth.policy_terms import ARN
 
 from bleepstore_testing.server.role_blocks import Role

@@ -16,7 +16,7 @@ from bleepstore.metadata.bucket_copies import COPY_OF, DropBucket
 from bleepstore.metadata.commands import DeleteObject, LockVersion
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.plugin import API_VERSION, Context, hookimpl
-from bleepstore.s3.foreign_requests import may_be_foreign
+from bleepstore.s3.other_servers.foreign_requests import may_be_foreign
 from bleepstore.upkeep.bucket_copying import copy_rows, drop_rows
 
 from bleepstore_testing.server.server import WITH_OBJECTS

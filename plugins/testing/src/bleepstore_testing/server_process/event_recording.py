@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.plugin import API_VERSION, BackgroundTask, Context, hookimpl
-from bleepstore.s3.foreign_requests import may_be_foreign
+from bleepstore.s3.other_servers.foreign_requests import may_be_foreign
 
 from bleepstore_testing.server.server import RECORDED_EVENTS
 

@@ -12,14 +12,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from bleepstore.app.background import BackgroundRunner
-from bleepstore.app.provisioning import provision
+from bleepstore.app.provisioning.configured_buckets import provision
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
-from bleepstore.http.cycle import SAFE_METHODS
+from bleepstore.http.connections.cycle import SAFE_METHODS
 from bleepstore.monitoring.failing_work import FailingWork
 from bleepstore.plugin import API_VERSION, Context, hookimpl
-from bleepstore.s3.foreign_requests import may_be_foreign
+from bleepstore.s3.other_servers.foreign_requests import may_be_foreign
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore.upkeep.event_delivery import NewSinks
 from bleepstore_admin.processes import Processes
@@ -126,7 +126,7 @@ async def _apply_settings(services: Services) -> None:
     settings = services.settings
     await provision(services)
     if settings.users or settings.groups or settings.policies:
-        from bleepstore.app.user_provisioning import UserProvisioning
+        from bleepstore.app.provisioning.user_provisioning import UserProvisioning
 
         await UserProvisioning(services).attempt()
 

@@ -16,8 +16,8 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-from bleepstore.app.built_in_names import is_built_in
-from bleepstore.app.discovery import Plugins, discover, installed_plugins, is_core
+from bleepstore.app.plugins.built_in_names import is_built_in
+from bleepstore.app.plugins.discovery import Plugins, discover, installed_plugins, is_core
 from bleepstore.interprocess import system
 from bleepstore.plugin import PROJECT
 from bleepstore.secret import Secret

@@ -12,7 +12,7 @@ from bleepstore.http.object_headers import stored_encoding, user_metadata
 from bleepstore.imports import ImportSource, SourceKey, SourceVersion, Unreadable
 from bleepstore.objects.name_rules import is_version_id
 from bleepstore.objects.server_body import MD5
-from bleepstore.s3.replica_protocol import MULTIPART_ETAG
+from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.s3.tags import object_tags
 from bleepstore.upkeep.findings import INVALID_KEY, is_key
 from bleepstore.xml.shapes import Tag

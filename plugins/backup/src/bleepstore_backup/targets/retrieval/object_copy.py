@@ -19,7 +19,7 @@ from bleepstore.objects.annotation_values import decrypt_value, encrypt_value
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
-from bleepstore.s3.replica_protocol import MULTIPART_ETAG
+from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import BlobMissing, Damaged
 
 from bleepstore_backup.targets.retrieval.retrieval_report import RetrievalReport

@@ -21,9 +21,10 @@ from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import all_rows
 from bleepstore.user_input.bucket_addresses import Address
 
-from bleepstore_backup.targets.downloading import PointBlobs
 from bleepstore_backup.targets.point_selection import describe_point
 from bleepstore_backup.targets.points import Point
+from bleepstore_backup.targets.restores.downloading import PointBlobs
+from bleepstore_backup.targets.restores.saved_store import check_rows, settings_of_point
 from bleepstore_backup.targets.retrieval.point_choice import Choice
 from bleepstore_backup.targets.retrieval.point_search import (
     OBJECTS,
@@ -31,7 +32,6 @@ from bleepstore_backup.targets.retrieval.point_search import (
     PointSearch,
     key_range,
 )
-from bleepstore_backup.targets.saved_store import check_rows, settings_of_point
 
 AT_ONCE = 8
 MAX_RETRIED = 10_000

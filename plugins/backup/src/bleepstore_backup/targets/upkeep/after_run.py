@@ -38,8 +38,8 @@ from bleepstore_backup.targets.files import TargetFailed, TargetFiles
 from bleepstore_backup.targets.local_record import LocalRecord
 from bleepstore_backup.targets.ownership import StoreState
 from bleepstore_backup.targets.points import Point
-from bleepstore_backup.targets.run import Run
-from bleepstore_backup.targets.source_store import Source
+from bleepstore_backup.targets.saving.run import Run
+from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.stray_files import stray_finding
 from bleepstore_backup.targets.upkeep.blob_check import stored_blobs
 from bleepstore_backup.targets.upkeep.blob_tables import BlobTables, blob_tables

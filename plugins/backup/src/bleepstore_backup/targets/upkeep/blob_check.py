@@ -34,7 +34,7 @@ from bleepstore_backup.small_blobs import read_labels
 from bleepstore_backup.targets.encryption import encrypted_size
 from bleepstore_backup.targets.files import TargetFiles, blob_file
 from bleepstore_backup.targets.saved_blobs import listed_blobs, send_blob
-from bleepstore_backup.targets.source_store import Source
+from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.upkeep.blob_tables import BlobTables
 from bleepstore_backup.targets.upkeep.check_reads import CheckReads, LimitReached
 

@@ -24,7 +24,7 @@ from bleepstore.terminal import counted, format_bytes
 from bleepstore_backup.local_backend import is_blob_name
 from bleepstore_backup.targets.files import BLOBS, TargetFiles
 from bleepstore_backup.targets.points import Point, point_file
-from bleepstore_backup.targets.source_store import Source
+from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.upkeep.blob_check import BlobCheck
 from bleepstore_backup.targets.upkeep.blob_tables import BlobTables
 from bleepstore_backup.targets.upkeep.catalog import Catalog, Listing, as_ranges

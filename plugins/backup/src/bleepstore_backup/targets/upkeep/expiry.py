@@ -27,8 +27,8 @@ from itertools import pairwise
 
 from bleepstore._time_units import DAY
 
-from bleepstore_backup.targets.losses import is_loss
 from bleepstore_backup.targets.points import Point
+from bleepstore_backup.targets.saving.losses import is_loss
 
 
 def history_of(point: Point) -> tuple[str, int]:

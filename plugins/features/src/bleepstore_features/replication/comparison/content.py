@@ -13,7 +13,7 @@ from bleepstore.client.transport import header_text
 from bleepstore.exchange import Services
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.replication import DATA, LEGAL_HOLD, RETENTION, TAGS
-from bleepstore.s3.replica_protocol import SOURCE_VERSION
+from bleepstore.s3.other_servers.replica_protocol import SOURCE_VERSION
 from bleepstore.s3.tags import tag_pairs
 
 from bleepstore_features.replication.destination import Destination

@@ -18,7 +18,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import VersionEntry
 from bleepstore.metadata.replication import DATA, Standing, TargetState
 from bleepstore.metadata.version_ids import NULL_VERSION, version_id, version_seq
-from bleepstore.s3.replica_protocol import replica_id
+from bleepstore.s3.other_servers.replica_protocol import replica_id
 from bleepstore.storage import StorageFault
 
 from bleepstore_features.replication import failures

@@ -13,9 +13,9 @@ from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.s3.documents import read_document
 from bleepstore.s3.event_origin import event_origin
+from bleepstore.s3.headers.version_headers import read_version
 from bleepstore.s3.object.object_changes import change_object
 from bleepstore.s3.router import OBJECT, row
-from bleepstore.s3.version_headers import read_version
 from bleepstore.xml.restore_shapes import RestoreRequest
 
 MINUTES = {

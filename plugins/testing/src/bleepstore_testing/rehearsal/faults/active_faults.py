@@ -7,7 +7,7 @@ from contextlib import suppress
 from random import Random
 
 from bleepstore.exchange import Exchange, Services
-from bleepstore.http.cycle import ClientGone
+from bleepstore.http.connections.cycle import ClientGone
 from bleepstore.http.wildcards import Wildcard
 from bleepstore_admin.request_log.access_log import user_name
 

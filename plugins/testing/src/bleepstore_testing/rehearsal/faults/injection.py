@@ -15,8 +15,8 @@ from functools import partial
 
 from bleepstore.app.feature import lazy
 from bleepstore.exchange import Exchange, Handler, Reply
-from bleepstore.http.cycle import ClientGone
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies.request_body import RequestBody
+from bleepstore.http.connections.cycle import ClientGone
 
 from bleepstore_testing.rehearsal.client_requests import is_of_test
 from bleepstore_testing.rehearsal.faults.active_faults import ActiveFaults, Match

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 
 from bleepstore.exchange import BodyStream, Exchange, Reply
-from bleepstore.http.cycle import RequestCycle
-from bleepstore.http.forms import FormFile
-from bleepstore.http.request_body import RequestBody
+from bleepstore.http.bodies.forms import FormFile
+from bleepstore.http.bodies.request_body import RequestBody
+from bleepstore.http.connections.cycle import RequestCycle
 from bleepstore.s3.entry import STATUSES_WITHOUT_BODY
 
 Filter = Callable[[AsyncIterator[bytes]], AsyncIterator[bytes]]

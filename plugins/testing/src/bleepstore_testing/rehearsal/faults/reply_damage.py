@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from functools import partial
 
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.cycle import ClientGone, ReplyCut
+from bleepstore.http.connections.cycle import ClientGone, ReplyCut
 
 from bleepstore_testing.rehearsal.faults.active_faults import Match
 from bleepstore_testing.rehearsal.faults.message_bodies import body_length, filtered

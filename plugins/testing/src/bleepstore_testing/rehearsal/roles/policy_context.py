@@ -9,9 +9,9 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from bleepstore.auth.policies.condition_keys import ELSEWHERE, KEYS, Value
+from bleepstore.auth.policies.conditions.condition_keys import ELSEWHERE, KEYS, Value
+from bleepstore.auth.policies.conditions.policy_variables import escaped
 from bleepstore.auth.policies.policy_language import malformed
-from bleepstore.auth.policies.policy_variables import escaped
 
 _OF_REQUESTS = frozenset(
     {"aws:principalisawsservice", "aws:referer", "aws:useragent", "aws:viaawsservice"}

@@ -13,8 +13,8 @@ from functools import partial
 from typing import Any
 
 from bleepstore.admin_calls import AdminError
-from bleepstore.auth.policies.condition_keys import Value
-from bleepstore.auth.policies.policy_conditions import Condition
+from bleepstore.auth.policies.conditions.condition_keys import Value
+from bleepstore.auth.policies.conditions.policy_conditions import Condition
 from bleepstore.auth.policies.policy_language import (
     PatternSet,
     Policy,

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from bleepstore.access import Decision
 from bleepstore.auth.policies.actions import OF_VERSIONS
-from bleepstore.auth.policies.condition_keys import value_of
+from bleepstore.auth.policies.conditions.condition_keys import value_of
 from bleepstore.auth.policies.policy_language import Policy
 from bleepstore.auth.policies.required_actions import OF_BUCKET_TAGS
 from bleepstore.auth.policy_terms import ARN, NO_LISTING

@@ -1,0 +1,1 @@
+"""Applies the buckets, users, groups, policies and quotas of the configuration at each start."""

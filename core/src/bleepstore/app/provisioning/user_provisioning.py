@@ -1,0 +1,208 @@
+"""Applies the users, groups and policies of the configuration once after each start, on each node.
+
+If the store cannot take them, the server runs, reports a problem and tries again. :mod:`.user_changes` has
+the rules for a single entry.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
+from typing import TypeVar
+
+from bleepstore.app.provisioning import configured_buckets
+from bleepstore.app.provisioning.user_changes import EntryChange
+from bleepstore.auth.policies.named_buckets import NamedBucket
+from bleepstore.auth.users.iam_records import GroupRecord, PolicyRecord, UserRecord
+from bleepstore.auth.users.stored_users import APPLIED
+from bleepstore.config.parsing.file import dotted
+from bleepstore.config.user_checks import check_users
+from bleepstore.exchange import Services
+from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
+from bleepstore.problems import Problem
+from bleepstore.settings import ConfigError, GroupSettings, IamUserSettings
+
+T = TypeVar("T")
+
+RETRY_INTERVAL = 1.0
+"""Seconds between two attempts."""
+RACE_ATTEMPTS = 10
+"""Attempts for an entry that other nodes change at the same time."""
+RACE_DELAY = 0.05
+"""Seconds between these attempts."""
+REMOVED = {
+    "user": "keeps its permissions and keys; to delete it, run `bleepstore user remove {}`",
+    "group": "keeps its permissions and other members; delete it with IAM if you do not need it",
+    "policy": "is kept; delete it with IAM if you do not need it",
+}
+
+log = logging.getLogger("bleepstore")
+
+
+class UserProvisioning:
+    """The state of one process."""
+
+    def __init__(self, services: Services) -> None:
+        """Check the settings, which no loader has seen if a program embeds the server. Raises ConfigError."""
+        settings = services.settings
+        check_users(settings, lambda *at: dotted(at))
+        if services.metadata.iam_seq is None:
+            raise ConfigError(f"users: the metadata engine {settings.metadata.engine} cannot store users")
+        self._services = services
+        keys = {key.access_key for user in settings.users for key in user.key_pairs}
+        apply_user = partial(EntryChange.user, all_keys=keys)
+        self._entries: dict[str, Callable[[EntryChange], Awaitable[None]]] = {
+            **{PolicyRecord.document(n): partial(EntryChange.policy, name=n) for n in settings.policies},
+            **{GroupRecord.document(n): partial(EntryChange.group, name=n) for n in settings.groups},
+            **{UserRecord.document(u.user_name): partial(apply_user, entry=u) for u in settings.users},
+        }
+        """The function that applies each entry, by document name. An entry refers only to earlier ones."""
+        self._pending = list(self._entries)
+        self._taken_keys: dict[str, dict[str, str]] = {}
+        """The access keys of each entry that other users have, with the names of these users."""
+        self._fault = ""
+        """Why the last attempt failed."""
+        self._has_reported = False
+
+    async def run(self, services: Services) -> None:
+        """The background task. It ends when all entries are applied."""
+        while not await self.attempt():  # noqa: ASYNC110 - nothing announces free space or a newer node
+            await asyncio.sleep(RETRY_INTERVAL)
+
+    async def attempt(self) -> bool:
+        """Apply the entries that are not applied yet. Returns whether none is left."""
+        metadata = self._services.metadata
+        try:
+            if metadata.replicated:
+                await metadata.check()
+        except MetadataUnavailable:
+            return False  # the engine reports that the node has no contact
+        try:
+            while self._pending:
+                await self._apply(self._pending[0])
+                del self._pending[0]
+            if not self._has_reported:
+                await self._report()
+                self._has_reported = True
+            for name, keys in list(self._taken_keys.items()):
+                if not all([await metadata.iam_document(f"key/{key}") for key in keys]):
+                    await self._apply(name)
+        except MetadataFull:
+            self._fail("the disk is full")
+        except (MetadataBusy, MetadataUnavailable) as error:
+            self._fail(str(error) or "the metadata is not accepting changes")
+        except Refused as refused:
+            if refused.reason is not Reason.IAM_CHANGED:
+                raise
+            self._pending = list(self._entries)  # a group or a policy may have been deleted
+            self._fail("the users were changed concurrently")
+        else:
+            self._fault = ""
+        return not (self._fault or self._taken_keys)
+
+    async def problems(self, services: Services) -> list[Problem]:
+        """The problems that ``bleepstore status`` shows."""
+        problems = [
+            Problem(
+                kind="user-key-taken",
+                subject=key,
+                severity="warning",
+                text=f"{text}.",
+                remedy=f"Change the access key in `users`, or remove it with `bleepstore user key {owner} "
+                f"--remove {key}`; the server will then apply it.",
+            )
+            for key, owner, text in self._conflicts()
+        ]
+        if self._fault:
+            text = f"Some configured users, groups or policies have not been applied: {self._fault}."
+            remedy = "Fix the cause. The server retries every second, so no restart is needed."
+            problems.append(Problem(kind="users-not-applied", severity="critical", text=text, remedy=remedy))
+        return problems
+
+    def _conflicts(self) -> Iterator[tuple[str, str, str]]:
+        """Each taken key, the user who has it, and a text."""
+        for name, keys in self._taken_keys.items():
+            for key, owner in keys.items():
+                user = name.partition("/")[2]
+                text = (
+                    f"users: {user} was not given the access key {key}, because user {owner} already has it"
+                )
+                yield key, owner, text
+
+    def _fail(self, fault: str) -> None:
+        if fault != self._fault:
+            log.warning("the configured users have not been applied yet, will retry: %s", fault)
+        self._fault = fault
+
+    async def _apply(self, name: str) -> None:
+        change, _ = await self._commit(self._entries[name])
+        self._taken_keys.pop(name, None)
+        if change.taken_keys:
+            self._taken_keys[name] = change.taken_keys
+
+    async def _commit(self, prepare: Callable[[EntryChange], Awaitable[T]]) -> tuple[EntryChange, T]:
+        attempts = 0
+        while True:
+            change, attempts = EntryChange(self._services), attempts + 1
+            try:
+                result = await prepare(change)
+                await change.commit()
+            except Refused:
+                if attempts == RACE_ATTEMPTS:
+                    raise
+                await asyncio.sleep(RACE_DELAY)
+            else:
+                return change, result
+
+    async def _report(self) -> None:
+        """Log what the operator may not expect."""
+        settings = self._services.settings
+        users = self._services.users
+        await self._report_removed()
+        for _, _, text in self._conflicts():
+            log.warning("%s", text)
+        buckets = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(settings)}
+        for name, group in settings.groups.items():
+            await self._report_buckets(f"group {name}", group, buckets)
+        for user in settings.users:
+            await self._report_buckets(f"user {user.user_name}", user, buckets)
+        if users is not None and (line := await users.unable_to_sign()):
+            log.warning("%s", line)
+
+    async def _report_removed(self) -> None:
+        after = ""
+        truncated = True
+        while truncated:
+            page = await self._services.metadata.iam_documents(APPLIED, after=after)
+            truncated = page.truncated
+            for document in page.entries:
+                assert not isinstance(document, str)
+                after = document.name
+                if after.removeprefix(APPLIED) in self._entries:
+                    continue
+                _, record = await self._commit(partial(EntryChange.forget, name=after))
+                if record is not None:
+                    text = REMOVED[record.kind].format(record.name)
+                    log.warning(
+                        "%s %s: is no longer in the configuration, and %s", record.kind, record.name, text
+                    )
+
+    async def _report_buckets(
+        self, holder: str, entry: IamUserSettings | GroupSettings, configured: set[str]
+    ) -> None:
+        """Warn of permissions with a ``*``, or for a bucket that neither exists nor is ``configured``."""
+        targets = [grant.partition(":")[2] for grant in entry.rights if not grant.startswith("arn:")]
+        for target in targets:
+            if "*" in target:
+                log.warning(
+                    "%s: the * in %s is not a wildcard; a folder includes all its keys", holder, target
+                )
+        for bucket in sorted({target.partition("/")[0] for target in targets if target} - configured):
+            if await self._services.metadata.bucket(bucket) is None:
+                log.warning(
+                    "%s: has permissions for the bucket %s, which does not exist; see `buckets`",
+                    holder,
+                    bucket,
+                )

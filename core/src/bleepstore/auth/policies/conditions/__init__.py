@@ -1,0 +1,1 @@
+"""The ``Condition`` element of policies: its keys, operators and variables."""

@@ -1,0 +1,126 @@
+"""The file ``status/server.json`` next to the database, by which commands learn about the last server.
+
+It has the address for ``bleepstore status DIR``, the path of the configuration file, and the settings that
+decide the results of commands (:mod:`~bleepstore.config.server_records.last_server`). It has no keys.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from bleepstore.config.data_directory import DATABASE, ROOT_DIR, SQLITE_PATH, database_path
+from bleepstore.config.server_records.run_file import address_settings
+from bleepstore.settings import Settings
+from bleepstore.storage.disk_files import write_file
+
+NOTE = Path("status", "server.json")
+ROOT_KEY = "encryption.root_key_file"
+"""In the record, this name also stands for ``encryption.root_key``."""
+KMS = "encryption.kms"
+KEYS = (ROOT_KEY, "encryption.root_kms_key", KMS)
+"""The settings that decide which keys encrypt new objects."""
+ENGINE = "metadata.engine"
+BACKEND = "storage.backend"
+LOCATIONS = (ENGINE, BACKEND, ROOT_DIR)
+BACKUPS = ("backup.to", "backup.key_file")
+_LOCAL_KMS = ("encryption.kms_key", "encryption.kms_keys")
+INHERITED = (
+    *("server.region", "auth.user_id", "auth.acls", "auth.key_file", "backup.include_keys", *_LOCAL_KMS),
+    *("storage.inline_limit", "storage.encrypted_at_rest", "storage.cold_classes", "storage.local.labels"),
+    KMS,  # without its section, a write that needs a KMS key fails instead of using a local one
+)
+"""A command that does not set these uses the server's values."""
+
+
+def note_address(settings: Settings, port: int) -> None:
+    """Write the file. Errors are ignored, because a server must start on a full disk."""
+    if (database := database_path(settings)) is None:
+        return
+    note = database.parent / NOTE
+    document = {
+        "address": address_settings(settings, port),
+        "configuration": settings.server.configuration_file,
+        "settings": _recorded_settings(settings, database.parent.absolute()),
+    }
+    content = json.dumps(document).encode()
+    try:
+        note.parent.mkdir(mode=0o700, exist_ok=True)
+        if not note.exists() or note.read_bytes() != content:
+            write_file(note, content, durable=False)
+    except OSError:
+        with contextlib.suppress(OSError):  # an earlier address would be wrong
+            note.unlink()
+
+
+def _recorded_settings(settings: Settings, directory: Path) -> dict[str, tuple[Any, str]]:
+    """The value and the source of each configured setting that commands compare."""
+    recorded = {}
+    for name in (*KEYS, *LOCATIONS, *BACKUPS, *INHERITED):
+        source = source_of(settings, name)
+        if not source or (name in _LOCAL_KMS and settings.encryption.kms != "local"):
+            continue
+        value = compared_value(settings, name)
+        # A command finds these in the data directory, even after that was moved.
+        is_inside = name in (ROOT_DIR, "auth.key_file") and Path(value or directory).parent == directory
+        if not is_inside:
+            recorded[name] = value, source
+
+    # DIR stands for a database with the usual name, so a command would miss this one.
+    database = database_path(settings)
+    if database is not None and database.name != DATABASE and (source := source_of(settings, SQLITE_PATH)):
+        recorded[SQLITE_PATH] = database.name, source
+    return recorded
+
+
+def section_of(settings: Settings, name: str) -> Any:
+    """The section that has a setting, or ``None`` if its plugin is missing."""
+    at = name.rpartition(".")[0]
+    return settings.sections.get(at) or getattr(settings, at, None)
+
+
+def source_of(settings: Settings, name: str) -> str:
+    """The configuration file or the variable that sets a setting. It is empty for a default."""
+    source = settings.sources.get(name, "")
+    if name == ROOT_KEY and not source:
+        source = settings.sources.get("encryption.root_key", "")
+    file = settings.server.configuration_file
+    is_variable = re.fullmatch(r"[A-Z0-9_]+", source) is not None
+    return file if file and not is_variable and Path(file).name in source else source
+
+
+def compared_value(settings: Settings, name: str) -> Any:
+    """A setting in the form of the record."""
+    if name == ROOT_KEY:
+        return _root_key_marks(settings)
+    value = getattr(section_of(settings, name), name.rpartition(".")[2], None)
+    if name in BACKUPS:
+        return bool(value)  # a URL can contain credentials
+    return str(value.absolute()) if isinstance(value, Path) else value
+
+
+def _root_key_marks(settings: Settings) -> list[str]:
+    """The path of the root key file, if there is one, and then a hash of each root key."""
+    file = settings.encryption.root_key_file
+    if file is None and not settings.encryption.root_key:
+        return []
+    from bleepstore.kms import KeyUnavailable
+    from bleepstore.objects.encryption.root_keys import LocalProvider
+
+    marks = [] if file is None else [str(file.absolute())]
+    with contextlib.suppress(KeyUnavailable):
+        keys = LocalProvider(settings.encryption).keys()
+        marks += (hashlib.sha256(b"mark " + key).hexdigest()[:16] for key in keys)
+    return marks
+
+
+def read_address(directory: Path) -> tuple[dict[str, Any], str]:
+    """The settings of the address by dotted path, and the configuration file. Both are empty if unknown."""
+    with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+        document = json.loads((directory / NOTE).read_bytes())
+        return dict(document["address"]), str(document["configuration"])
+    return {}, ""

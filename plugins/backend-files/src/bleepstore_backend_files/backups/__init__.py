@@ -1,0 +1,1 @@
+"""A folder as the target of encrypted backups at a ``file://`` URL."""

@@ -1,0 +1,1 @@
+"""Finds files and their changes: batched and cached lookups, scans, and watching."""

@@ -1,0 +1,1 @@
+"""Keeps all access inside the right folder, despite links, missing mounts and other users or servers."""

@@ -1,0 +1,1 @@
+"""One file: its state, bytes, extended attributes, permissions and spelling."""

@@ -1,0 +1,1 @@
+"""Downloads a backup from a target, for ``restore``, ``export`` and ``salvage``."""

@@ -1,0 +1,1 @@
+"""Makes one backup at a target. Begin with ``run``."""

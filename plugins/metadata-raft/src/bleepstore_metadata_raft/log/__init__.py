@@ -1,0 +1,1 @@
+"""The replicated log: its contract, its entries, and its two kinds, ``nats/`` and ``postgres/``."""

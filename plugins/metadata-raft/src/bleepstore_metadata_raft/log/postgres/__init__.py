@@ -1,0 +1,1 @@
+"""The log as a table of PostgreSQL. Begin with ``postgres_log``."""

@@ -1,0 +1,1 @@
+"""Connections between nodes: their addresses, ports and certificates, and the internal HTTP."""

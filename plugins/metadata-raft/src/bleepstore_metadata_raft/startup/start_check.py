@@ -1,0 +1,101 @@
+"""Asks the running nodes whether this node may start, before it writes anything to the log."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterable
+
+from bleepstore.metadata import MetadataFailed
+from bleepstore.storage import StorageFault
+
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.node_identity import Identity
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret
+from bleepstore_metadata_raft.status.cluster_status import Answer, ask_status
+
+OTHER_SECRET = (
+    "cluster.secret: differs from that of the nodes at {addresses}; set the same secret on all nodes"  # noqa: S105 - a sentence
+)
+COPIED = (
+    "another server is running at {address} with a copy of this node's disk; only one of them can be the "
+    "member, so stop the one with the older data, and move its data directory elsewhere"
+)
+INTERVAL = 2.0
+"""Seconds between two checks while a node waits for the log."""
+
+log = logging.getLogger("bleepstore.cluster")
+
+
+class StartCheck:
+    """The check of one node."""
+
+    def __init__(
+        self,
+        client: Client,
+        identity: Identity,
+        others: Callable[[], Awaitable[Iterable[str]]],
+        refuses: Callable[[str], Awaitable[bool]],
+    ) -> None:
+        """Prepare the check of a starting node.
+
+        ``others``: addresses of the other nodes that are known. ``refuses``: whether the NATS server of a
+        node refuses the password of this one; that server answers before the node does.
+        """
+        self._client = client
+        self._identity = identity
+        self._others = others
+        self._refuses = refuses
+        self._reported: set[str] = set()
+        self.is_member = False
+        """Whether another node has answered, and has named this one as a member."""
+
+    async def check(self, *, asks_itself: bool) -> None:
+        """Ask all known nodes, and those that they name. Raises MetadataFailed if this node may not start.
+
+        ``asks_itself``: also ask at this node's own address. This node does not answer there yet, so an
+        answer comes from another server.
+        """
+        me = self._client.membership.me.address
+        known = {me, *await self._others()}
+        others = known - {me}
+        refused = set[str]()
+        asked = set[str]() if asks_itself else {me}
+        while addresses := sorted(known - asked):
+            asked.update(addresses)
+            for address, answer in zip(
+                addresses, await asyncio.gather(*map(self._ask, addresses)), strict=True
+            ):
+                if isinstance(answer, OtherSecret):
+                    refused.add(address)
+                elif answer is not None:
+                    has_own_disk = (answer["id"], answer.get("disk")) == (
+                        self._identity.id,
+                        self._identity.disk,
+                    )
+                    # A peer's entry may lead back to this node, which answers there once it has started.
+                    if has_own_disk and (asks_itself or answer["address"] != me):
+                        raise MetadataFailed(COPIED.format(address=address))
+                    self.is_member |= any(
+                        member.get("id") == self._identity.id for member in answer["members"]
+                    )
+                    known.update(member["address"] for member in answer["members"])
+        # If only a few nodes refuse, their secret is wrong and not that of this node.
+        # The peers may include addresses without a node, so the members are also counted alone.
+        members = {member.address for member in self._client.membership.others} & others
+        if any(2 * len(refused & group) > len(group) for group in (others, members)):
+            raise MetadataFailed(OTHER_SECRET.format(addresses=", ".join(sorted(refused))))
+        for address in sorted(refused - self._reported):
+            log.error("the node at %s has a different cluster.secret and cannot join", address)
+        self._reported |= refused
+
+    async def _ask(self, address: str) -> Answer | OtherSecret | None:
+        """The status of a node, or ``None`` if it does not answer."""
+        try:
+            return await ask_status(self._client, Member("", address))
+        except OtherSecret as fault:
+            return fault
+        except StorageFault:
+            is_other = address != self._client.membership.me.address
+            return OtherSecret(address) if is_other and await self._refuses(address) else None

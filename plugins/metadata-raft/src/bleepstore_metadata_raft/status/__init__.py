@@ -1,0 +1,1 @@
+"""The state of a node and of the cluster, for commands, health checks and other nodes."""

@@ -1,0 +1,83 @@
+"""The last time at which this node had all writes of the other nodes.
+
+When this node reads one of its own heartbeats from the log, it has all entries that were written before this
+heartbeat was proposed. While the log does not answer, as during an election, the other nodes are asked by
+HTTP. If most of them answer, none is in service, and none has applied more entries than this node, then no
+node accepts writes, and this node lacks nothing.
+
+A node that is still catching up after its start does not count among these answers, because a power cut may
+have taken entries that it had applied. Its own contact only shows that the network works: the engine refuses
+answers until the node has caught up.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from typing import NamedTuple
+
+from bleepstore.storage import StorageFault
+
+from bleepstore_metadata_raft.membership.clock_check import clock
+from bleepstore_metadata_raft.membership.in_service import LEASE, SILENCE, Service
+from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.status.cluster_status import ask_status
+
+ALONE = (1 << 64) - 1
+"""This value replaces a time if there are no other nodes."""
+
+
+def is_recent(current_at: int) -> bool:
+    """Whether a node that had everything at that time may answer that something does not exist.
+
+    Each call reads the clock: a process that was suspended for a while has an old ``current_at``.
+    """
+    if current_at == 0:  # unknown. The clock also begins at 0, when the machine boots
+        return False
+    return current_at == ALONE or 0 <= clock() - current_at <= SILENCE
+
+
+class _State(NamedTuple):
+    """The answer of another node."""
+
+    in_service: bool
+    applied: int
+    is_catching_up: bool
+
+
+class Contact:
+    """The contact of this node with the others."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._agreed = 0
+        """The last time at which most nodes agreed that no node accepts writes."""
+
+    async def current_at(self, service: Service) -> int:
+        """The last time at which this node had everything, in milliseconds of :func:`clock`. 0: unknown."""
+        others = self._client.membership.others
+        if not others:
+            return ALONE
+        now = clock()
+        if now - service.read_back > LEASE and await self._nobody_writes(service, others):
+            self._agreed = now
+        return max(service.read_back, self._agreed)
+
+    async def _nobody_writes(self, service: Service, others: list[Member]) -> bool:
+        answers = await asyncio.gather(*map(self._state, others))
+        known = [state for state in answers if state is not None]
+        witnesses = known
+        if service.read_back:  # otherwise this node is catching up as well
+            witnesses = [state for state in known if not state.is_catching_up]
+        if 2 * (1 + len(witnesses)) <= 1 + len(others):
+            return False
+        return not any(state.in_service or state.applied > service.applied for state in known)
+
+    async def _state(self, member: Member) -> _State | None:
+        """The state of a node. ``None``: it does not answer."""
+        try:
+            answer = await ask_status(self._client, member)
+        except StorageFault:
+            return None
+        is_catching_up = answer.get("catching_up", False)  # release 0.7 does not report it
+        return _State(answer["in_service"], answer["applied"], is_catching_up)

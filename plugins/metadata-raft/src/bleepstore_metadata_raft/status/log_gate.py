@@ -1,0 +1,39 @@
+"""Makes ``health/ready?files=true`` wait until the log has all its copies.
+
+Operators and the Helm chart stop the next node when this check passes. A node with a new disk may have its
+files some seconds before it has its copy of the log, and the log would lose its majority.
+"""
+
+from __future__ import annotations
+
+from time import monotonic
+
+from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
+from bleepstore_metadata_raft.membership.members import Membership
+
+MAX_WAIT = 120.0
+"""Seconds after the start of the node at which the wait ends in any case. ``status`` then has the cause."""
+
+
+class LogGate:
+    """Once it is open, it stays open: under load a copy of the log is often behind for a moment."""
+
+    def __init__(self, log: Log, membership: Membership) -> None:
+        self._log = log
+        self._membership = membership
+        self._opens_at = monotonic() + MAX_WAIT
+
+    async def is_open(self) -> bool:
+        if monotonic() >= self._opens_at:
+            return True
+        members = self._membership.members
+        if not all(self._membership.in_service(member.id) for member in members):
+            return True  # a node that is down gets no copy, however long this one waits
+        try:
+            status = await self._log.status()
+        except LogUnavailable:
+            return False
+        if len(status.members) < min(status.copies, len(members)):
+            return False
+        self._opens_at = 0.0
+        return True
