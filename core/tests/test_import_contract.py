@@ -1,6 +1,6 @@
 """Our plugins share one list of the private modules that they may import, and it has a maximum."""
 
-import tomllib
+from configparser import ConfigParser
 
 import pytest
 from bleepstore.optional.own_packages import BUNDLED, PACKAGES
@@ -12,12 +12,14 @@ MAX_PRIVATE_MODULES = 89
 
 
 def test_all_our_plugins_share_one_list_of_private_modules_within_the_maximum():
-    contracts = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["importlinter"]["contracts"]
-    contracts = [contract for contract in contracts if contract["type"] == "published_imports"]
-    importers = {name for contract in contracts for name in contract["importers"]}
+    rules = ConfigParser()
+    rules.read(ROOT / ".importlinter")
+    contracts = [section for section in rules.values() if section.get("type") == "published_imports"]
+
+    importers = {name for contract in contracts for name in contract["importers"].split()}
     assert importers == PACKAGES - BUNDLED - {"bleepstore"}
     (listed,) = (contract["private_modules"] for contract in contracts if "private_modules" in contract)
-    assert len(listed) <= MAX_PRIVATE_MODULES, "to import a further private module, remove another import"
+    assert len(listed.split()) <= MAX_PRIVATE_MODULES, "remove another private import first"
 
 
 @pytest.mark.system
