@@ -1,4 +1,5 @@
-# `make help` lists the commands. They install everything that they need in .venv and .tools.
+# `make help` lists the usual commands, and `make help-all` all of them.
+# They install everything that they need in .venv and .tools.
 
 PORT ?= 9000
 DIR ?= bleepstore-data
@@ -31,48 +32,59 @@ SHELL := $(CURDIR)/tests/support/runs/timed_shell.sh
 .SHELLFLAGS = target=$@
 endif
 
-.PHONY: help serve test test-ci test-full test-slow test-isolated test-newest test-model test-macos test-system test-asgi check format schemas wheels release-check clean
+.PHONY: help help-all serve check format schemas console-picture wheels release-check clean
+.PHONY: test test-ci test-full test-slow test-isolated test-newest test-model test-macos test-system test-asgi
 
 help:
-	@echo "make serve [PORT=9000] [DIR=bleepstore-data]   run the server"
-	@echo "make check                                     check format, lint, types and imports"
-	@echo "make format                                    format the code"
-	@echo "make test [OPTIONS=\"-k NAME\"]                  run the quick tests (aim: 2 minutes)"
+	@echo "make serve [PORT=9000] [DIR=bleepstore-data]      run the server"
+	@echo "make check                                        check format, lint, types and imports"
+	@echo "make format                                       format the code"
+	@echo "make test [OPTIONS=\"-k NAME\"]                     run the quick tests (aim: 2 minutes)"
+	@echo ".ci/run                                           run make check, make test and make test-ci (aim: 30 minutes)"
 	@echo "make test-full [SUITE=NAME] [SEED=N] [RESUME=1]   run all tests, or those of one suite, with all rounds"
+	@echo "make schemas                                      write the generated files: schemas, parts of docs/ and specs/"
+	@echo "make docs                                         build the manual as a site in build/site, and check its links"
+	@echo "make clean                                        delete the environment and built files"
+	@echo "make help-all                                     list all commands"
+
+help-all: help
 	@echo
-	@echo "Less often needed:"
-	@echo "make schemas                                   write the generated files: schemas, parts of docs/ and specs/"
-	@echo ".ci/run                                        run make check, make test and make test-ci (aim: 30 minutes)"
-	@echo "make test-ci                                   run the tests of the level ci"
-	@echo "make test-slow                                 run the tests that are not quick and need only Python"
-	@echo "make test-isolated                             run these and the quick ones without the packages for development"
-	@echo "make test-newest                               test with the newest version of every dependency"
-	@echo "make test-model                                compare the server with the model of S3 in the newest botocore"
-	@echo "make test-system                               run the tests that need other programs, without the clients"
-	@echo "make test-asgi                                 run the tests of HTTP and S3 again, through ASGI"
-	@echo "make test-clients [ONLY=http|tls]              run the tests with many S3 clients"
-	@echo "make test-terraform                            run the tests with Terraform's AWS provider (a large download)"
-	@echo "make test-containers [PULL=1]                  run the images and all compose files with Docker or Podman"
-	@echo "make test-gateways [ONLY_GATEWAYS=...]         run the S3 tests through each gateway"
-	@echo "make test-macos                                run the quick tests on Linux, without the calls that macOS lacks"
-	@echo "make test-windows                              install on Python for Windows, and test it under Wine"
-	@echo "make fuzz [SECONDS=120] [TARGETS=...]          run each fuzzing target for some seconds"
+	@echo "Other selections of tests:"
+	@echo "make test-ci                                      run the tests of the level ci"
+	@echo "make test-slow                                    run the tests that are not quick and need only Python"
+	@echo "make test-isolated                                run these and the quick ones without the packages for development"
+	@echo "make test-newest                                  test with the newest version of every dependency"
+	@echo "make test-model                                   compare the server with the model of S3 in the newest botocore"
+	@echo "make test-system                                  run the tests that need other programs, without the clients"
+	@echo "make test-asgi                                    run the tests of HTTP and S3 again, through ASGI"
+	@echo "make test-clients [ONLY=http|tls]                 run the tests with many S3 clients"
+	@echo "make test-terraform                               run the tests with Terraform's AWS provider (a large download)"
+	@echo "make test-containers [PULL=1]                     run the images and all compose files with Docker or Podman"
+	@echo "make test-gateways [ONLY_GATEWAYS=...]            run the S3 tests through each gateway"
+	@echo "make test-macos                                   run the quick tests on Linux, without the calls that macOS lacks"
+	@echo "make test-windows                                 install on Python for Windows, and test it under Wine"
+	@echo
+	@echo "Searches for faults:"
+	@echo "make fuzz [SECONDS=120] [TARGETS=...]             run each fuzzing target for some seconds"
 	@echo "make crash [ROUNDS=500] [CUTS=500] [BACKEND=aws|gcp|azure]   test crashes and power failures"
-	@echo "make damages [COUNT=100] [FIRST_SEED=0]        test scrub and salvage with random damages of the database"
-	@echo "make flips [FLIPS=1000] [UNCHECKED=1]          test requests and background work with flipped bits in the database"
-	@echo "make coverage [AREA=NAME]                      measure the branch coverage of the code that keeps and deletes data"
-	@echo "make mutants [SEED=0] [COUNT=150] [AREA=NAME]  plant small faults in that code, and list those that no test notices"
-	@echo "make fill-disks                                fill three disks of one server (needs root)"
+	@echo "make crash-disks [ROUNDS=200] [CUTS=200]          test crashes while disks are added and drained"
+	@echo "make damages [COUNT=100] [FIRST_SEED=0]           test scrub and salvage with random damages of the database"
+	@echo "make flips [FLIPS=1000] [UNCHECKED=1]             test requests and background work with flipped bits in the database"
+	@echo "make coverage [AREA=NAME]                         measure the branch coverage of the code that keeps and deletes data"
+	@echo "make mutants [SEED=0] [COUNT=150] [AREA=NAME]     plant small faults in that code, and list those that no test notices"
+	@echo "make fill-disks                                   fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres] [BACKEND=aws] [FAULTS=starve]   test failures of cluster nodes under load"
-	@echo "make torture-log                               test a damaged log in each order of starts"
-	@echo "make instructions [OLD=COMMIT] [NEW=COMMIT]    compare the instructions of a start and of small requests"
-	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]    compare the speed with other servers"
-	@echo "make bench-large [QUICK=1]                     compare it for objects of 10 MiB and more"
+	@echo "make torture-log                                  test a damaged log in each order of starts"
 	@echo
-	@echo "make docs                                      build the manual as a site in build/site, and check its links"
-	@echo "make wheels                                    build all distributions in dist/"
-	@echo "make release-check                             build all distributions in dist/ and test them"
-	@echo "make clean                                     delete the environment and built files"
+	@echo "Measurements (tests/performance/README.md has more):"
+	@echo "make instructions [OLD=COMMIT] [NEW=COMMIT]       compare the instructions of a start and of small requests"
+	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]       compare the speed with other servers"
+	@echo "make bench-large [QUICK=1]                        compare it for objects of 10 MiB and more"
+	@echo
+	@echo "Releases:"
+	@echo "make wheels                                       build all distributions in dist/"
+	@echo "make release-check                                build all distributions in dist/ and test them"
+	@echo "make console-picture                              take the picture of the console for the README"
 
 # Tests start hundreds of servers, and without bytecode files each of them would compile the code again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -119,18 +131,10 @@ serve: $(VENV)/.runtime
 include tests/support/system.mk
 include tests/protocol/clients/environments.mk
 include tests/protocol/hostile/environment.mk
-include tests/features/browser/browser.mk
 include tests/support/emulators/emulators.mk
-include tests/modes/gateways/gateways.mk
-include tests/modes/windows/windows.mk
-include tests/faults/durability/crash.mk
-include tests/faults/salvage/damages.mk
-include tests/faults/flips/flips.mk
-include tests/faults/mutants/mutants.mk
-include tests/faults/disks/filling.mk
-include tests/modes/cluster/torture.mk
-include tests/release/containers/containers.mk
-include tests/release/helm/helm.mk
+include tests/modes/modes.mk
+include tests/faults/faults.mk
+include tests/release/release.mk
 include tests/performance/bench.mk
 include tools/manual_site/site.mk
 
@@ -222,6 +226,10 @@ schemas: $(VENV)/.development
 	$(BIN)/python tools/plugin_api.py
 	$(BIN)/python tools/api_snapshot.py
 	$(BIN)/python tools/command_line.py
+
+# The picture of the console in the README.
+console-picture: $(VENV)/.development system-tools
+	$(BIN)/python -m tests.features.browser.console_picture docs/console.png
 
 wheels: $(VENV)/.tests
 	$(BIN)/python tools/command_line.py

@@ -33,6 +33,13 @@ $(CADDY)/.installed: tests/support/system.mk
 	$(call from_conda_forge,$(@D),'caddy>=2.9')
 	@touch $@
 
+# The rules of accessibility that tests apply to the console: https://github.com/dequelabs/axe-core
+AXE := .tools/axe
+$(AXE)/.installed: tests/features/browser/axe/package.json tests/features/browser/axe/package-lock.json
+	rm -rf $(@D) && mkdir -p $(@D) && cp $^ $(@D)
+	cd $(@D) && npm ci --silent --no-audit --no-fund --omit-lockfile-registry-resolved
+	@touch $@
+
 # The linter for .github/workflows.
 ACTIONLINT := .tools/actionlint
 $(ACTIONLINT)/.installed: tests/support/system.mk
