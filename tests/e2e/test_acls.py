@@ -1,1 +1,6 @@
+"""Access control lists.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/acls.py``.
+"""
+
 from bleepstore.testing.s3.areas.acls import *

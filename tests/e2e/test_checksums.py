@@ -1,1 +1,6 @@
+"""Checksums.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/checksums.py``.
+"""
+
 from bleepstore.testing.s3.areas.checksums import *

@@ -1,1 +1,6 @@
+"""Conditional reads and writes.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/conditions.py``.
+"""
+
 from bleepstore.testing.s3.areas.conditions import *

@@ -1,1 +1,6 @@
+"""CopyObject.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/copies.py``.
+"""
+
 from bleepstore.testing.s3.areas.copies import *

@@ -1,1 +1,6 @@
+"""DeleteObject and DeleteObjects.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/deletes.py``.
+"""
+
 from bleepstore.testing.s3.areas.deletes import *

@@ -1,1 +1,6 @@
+"""Error codes, documents and headers.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/errors.py``.
+"""
+
 from bleepstore.testing.s3.areas.errors import *

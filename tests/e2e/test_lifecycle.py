@@ -1,1 +1,6 @@
+"""Lifecycle configurations.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/lifecycle.py``.
+"""
+
 from bleepstore.testing.s3.areas.lifecycle import *

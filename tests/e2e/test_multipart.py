@@ -1,1 +1,6 @@
+"""Multipart uploads.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/multipart.py``.
+"""
+
 from bleepstore.testing.s3.areas.multipart import *

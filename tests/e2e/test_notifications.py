@@ -1,1 +1,6 @@
+"""Notification configurations.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/notifications.py``.
+"""
+
 from bleepstore.testing.s3.areas.notifications import *

@@ -1,1 +1,6 @@
+"""Reading one part of an object.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/part_reads.py``.
+"""
+
 from bleepstore.testing.s3.areas.part_reads import *

@@ -1,1 +1,6 @@
+"""Bucket policies.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/policies.py``.
+"""
+
 from bleepstore.testing.s3.areas.policies import *

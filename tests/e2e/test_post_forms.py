@@ -1,1 +1,6 @@
+"""Uploads by HTML form.
+
+The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/post_forms.py``.
+"""
+
 from bleepstore.testing.s3.areas.post_forms import *
