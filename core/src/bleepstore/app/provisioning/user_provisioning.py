@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import TypeVar
 
-from bleepstore.app.provisioning import configured_buckets
+from bleepstore.app.provisioning.configured_buckets import configured_buckets
 from bleepstore.app.provisioning.user_changes import EntryChange
 from bleepstore.auth.policies.named_buckets import NamedBucket
 from bleepstore.auth.users.iam_records import GroupRecord, PolicyRecord, UserRecord
