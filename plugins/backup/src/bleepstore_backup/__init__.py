@@ -1,6 +1,7 @@
 """Backups, restores and salvage. ``targets/`` has the encrypted backups at a URL.
 
-The modules in this folder work on a backup folder, which has the state of a store at one moment.
+``saving/`` writes a backup folder, and ``restores/`` reads it. The folder has the state of a store at one
+moment.
 
 ::
 
