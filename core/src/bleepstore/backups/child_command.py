@@ -88,15 +88,16 @@ class ChildCommands:
     def _start(
         self, module: str, arguments: Sequence[str], environ: dict[str, str]
     ) -> subprocess.Popen[bytes]:
-        return subprocess.Popen(  # noqa: S603 - the event loop would copy the server by fork
-            (sys.executable, "-P", "-m", "bleepstore.cli.server_child", module, *arguments),
+        return system.start_module(
+            "bleepstore.cli.server_child",
+            module,
+            *arguments,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             bufsize=0,
             cwd=self._folder if os.access(self._folder, os.X_OK) else None,
             env=environ,
-            **system.BACKGROUND,  # Ctrl-C is for the server
         )
 
 

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TextIO, TypeVar
 
 if TYPE_CHECKING:
     import asyncio
+    import subprocess
 
 _P = TypeVar("_P", bound="asyncio.Protocol")
 _IS_WINDOWS = os.name == "nt"
@@ -39,8 +40,11 @@ HAS_USER_IDS = not _IS_WINDOWS
 """Whether files have the owners and modes of Unix. Otherwise each ``st_uid`` is 0."""
 OWN_GROUP: dict[str, Any] = {"creationflags": 0x200} if _IS_WINDOWS else {"start_new_session": True}
 """Arguments of ``Popen`` for a child that does not get Ctrl-C. The flag is CREATE_NEW_PROCESS_GROUP."""
-BACKGROUND: dict[str, Any] = {"creationflags": 0x4200} if _IS_WINDOWS else {"process_group": 0}
-"""``Popen`` arguments for such a child in the same session. Windows adds BELOW_NORMAL_PRIORITY_CLASS."""
+_BACKGROUND: dict[str, Any] = {"creationflags": 0x4200} if _IS_WINDOWS else {"process_group": 0}
+"""``Popen`` arguments for such a child in the same session. Windows adds BELOW_NORMAL_PRIORITY_CLASS.
+
+Linux can give each session an equal share of the time, so that a low priority would have no effect.
+"""
 CHANNEL = "port" if _IS_WINDOWS else "socket"
 """The end of the name of the writer's channel. Windows may fail to replace the socket of a copied store."""
 HAS_EXTENDED_ATTRIBUTES = not _IS_WINDOWS
@@ -122,9 +126,29 @@ def own_python() -> dict[str, Any]:
     return options
 
 
-def environment_without_secrets() -> dict[str, str]:
-    """The variables that a child needs to import our modules. All others can contain secrets."""
-    names = ("LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE")
+def start_module(
+    module: str, *arguments: str, own_group: bool = True, **options: Any
+) -> subprocess.Popen[bytes]:
+    """Run a module in a child process of the server. ``options`` are those of ``Popen``. Raises OSError.
+
+    Without ``env``, the child gets :func:`environment_without_secrets`. In its own process group, it gets
+    neither Ctrl-C nor other signals for the server's group. So the caller must end it, and the module must
+    exit if the server is killed.
+    """
+    import subprocess  # not the functions of the event loop, which would copy the server by fork
+
+    options.setdefault("env", environment_without_secrets())
+    if own_group:
+        options |= _BACKGROUND
+    command = (sys.executable, "-P", "-m", module, *arguments)
+    return subprocess.Popen(command, **options)  # noqa: S603 - this Python, with one of our modules
+
+
+def environment_without_secrets(*more: str) -> dict[str, str]:
+    """The variables that a child needs to import our modules, and ``more``. Others can contain secrets."""
+    names = ["LD_LIBRARY_PATH", "PYTHONHOME", "PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE", *more]
+    if _IS_WINDOWS:
+        names += ["SYSTEMROOT", "PATH", "TEMP", "TMP"]  # to find libraries and the temporary folder
     inherited = {name: os.environ[name] for name in names if name in os.environ}
     return inherited | {"PYTHONPATH": os.pathsep.join(filter(None, sys.path))}
 

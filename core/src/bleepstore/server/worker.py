@@ -29,6 +29,7 @@ from bleepstore import settings as settings_module
 from bleepstore.app.plugins.built_in_names import is_built_in
 from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.interprocess.shared_memory import server_file
+from bleepstore.interprocess.system import start_module
 from bleepstore.server import logs
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.rebalancer import POLL_INTERVAL, Rebalancer
@@ -83,9 +84,14 @@ def start_worker(
     # A terminal sends SIGINT and SIGHUP to all processes. Block them until the worker has its handlers.
     before = signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGINT, signal.SIGHUP))
     try:
-        command = (sys.executable, "-P", "-m", "bleepstore.server.worker", *map(str, reports))
-        inherited = (*descriptors[0], *descriptors[1], *reports, *shared)
-        worker = subprocess.Popen(command, stdin=subprocess.PIPE, pass_fds=inherited)  # noqa: S603
+        worker = start_module(
+            "bleepstore.server.worker",
+            *map(str, reports),
+            own_group=False,
+            env=None,  # like a forked worker, it has the server's group and all its variables
+            stdin=subprocess.PIPE,
+            pass_fds=(*descriptors[0], *descriptors[1], *reports, *shared),
+        )
     finally:
         signal.pthread_sigmask(signal.SIG_SETMASK, before)
     assert worker.stdin is not None

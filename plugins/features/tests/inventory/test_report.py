@@ -6,7 +6,10 @@ import gzip
 import hashlib
 import io
 import json
+import os
 import sqlite3
+import subprocess
+import sys
 from base64 import b64decode
 from contextlib import closing
 from urllib.parse import unquote, unquote_plus
@@ -470,24 +473,38 @@ def test_other_folders_of_the_data_directory_are_kept(tmp_path):
     assert set(tmp_path.rglob("*")) == set(folders)
 
 
-async def test_cancelled_report_kills_its_program(services, store, bucket, reports, keys_of, monkeypatch):
-    started = asyncio.Event()
-    popen = reports_module.subprocess.Popen
-    processes = []
+async def test_program_gets_no_secrets_and_does_not_outlive_its_report(
+    services, store, bucket, reports, keys_of, monkeypatch, tmp_path
+):
+    monkeypatch.setenv("BLEEPSTORE_SECRET_KEY", "secret")
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
+    stand_in = "import os, time; print(*os.environ, flush=True); time.sleep(60)"
+    started = asyncio.Queue()
+    popen = subprocess.Popen
 
-    def start(command, **pipes):
-        processes.append(popen(("sleep", "60"), **pipes))
-        started.set()
-        return processes[0]
+    def start(command, **options):
+        process = popen((sys.executable, "-c", stand_in), **options)
+        variables = process.stdout.readline().decode().split()
+        started.put_nowait((command, process, variables))
+        return process
 
-    monkeypatch.setattr(reports_module.subprocess, "Popen", start)
+    monkeypatch.setattr(subprocess, "Popen", start)
     running = asyncio.create_task(write_report(services, bucket, inventory()))
-    await started.wait()
+    command, process, variables = await started.get()
+    group = os.getpgid(process.pid)
     running.cancel()
     await asyncio.wait((running,))
+    assert "BLEEPSTORE_SECRET_KEY" not in variables
+    assert "TMPDIR" in variables
+    assert group != os.getpgrp()
     assert running.cancelled()
-    assert processes[0].returncode is not None
+    assert process.returncode is not None
     assert [key async for key in keys_of("reports")] == []
+
+    # If the server is killed, the system closes its end of the program's output.
+    with popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as program:
+        program.stdout.close()
+        assert program.wait(timeout=30) == 1
 
 
 async def test_imported_version_has_no_status_of_a_replica(tmp_path, store, bucket):

@@ -10,13 +10,12 @@ import json
 import logging
 import socket
 import subprocess
-import sys
 from collections.abc import AsyncIterator
 from contextlib import ExitStack, aclosing, suppress
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
-from bleepstore.interprocess.system import environment_without_secrets
+from bleepstore.interprocess.system import start_module
 from bleepstore.objects.store import CHANGED
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage.processor_count import processors
@@ -165,14 +164,12 @@ class RunningQuery:
         numbers = (*descriptors, self._x.loaded_object.size, len(self._x.document))
         limits = (settings.memory, settings.record_bytes, settings.threads or min(processors(), MAX_THREADS))
         with reads, results:
-            return subprocess.Popen(  # noqa: S603 - the arguments are numbers
-                [sys.executable, "-P", "-m", "bleepstore_select.query_process"]
-                + [str(int(number)) for number in (*numbers, *limits)],
+            return start_module(
+                "bleepstore_select.query_process",
+                *(str(int(number)) for number in (*numbers, *limits)),
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 pass_fds=descriptors,
-                env=environment_without_secrets(),
-                process_group=0,  # not a session: Linux can give each session an equal share of the time
             )
 
     async def _forward(self, results: socket.socket) -> None:

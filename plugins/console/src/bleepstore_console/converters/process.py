@@ -6,10 +6,9 @@ import asyncio
 import signal
 import socket
 import subprocess
-import sys
 from collections.abc import AsyncIterable
 
-from bleepstore.interprocess.system import environment_without_secrets
+from bleepstore.interprocess.system import start_module
 
 from bleepstore_console.converters.child import REPLY, REQUEST
 
@@ -24,13 +23,8 @@ class ConverterProcess:
         self._socket, childs_end = socket.socketpair()
         self._socket.setblocking(False)
         try:
-            self._process = subprocess.Popen(  # noqa: S603 - a module of the console
-                [sys.executable, "-P", "-m", module],
-                stdin=childs_end.fileno(),
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.PIPE,
-                env=environment_without_secrets(),
-                process_group=0,  # Ctrl-C is for the server
+            self._process = start_module(
+                module, stdin=childs_end.fileno(), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
             )
         except OSError:
             self._socket.close()

@@ -18,6 +18,8 @@ import os
 import re
 import sqlite3
 import sys
+import threading
+import time
 from base64 import b64encode
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, dataclass
@@ -25,6 +27,8 @@ from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
+
+from bleepstore.interprocess.system import is_output_closed
 
 from bleepstore_features.shared.csv_cells import encoded_cell
 
@@ -35,6 +39,8 @@ GROUP_ROWS = 5_000
 COMPRESSION = 4
 """Level of gzip. The default, 6, takes twice as long and saves a tenth."""
 EXTENSIONS = {"CSV": "csv.gz", "Parquet": "parquet"}
+WATCH_INTERVAL = 0.2
+"""Seconds between two checks whether the server still runs."""
 
 
 class Column(NamedTuple):
@@ -266,7 +272,15 @@ def _write_parquet(path: Path, rows: Iterator[Sequence[Any]], columns: Sequence[
             writer.write_batch(pyarrow.record_batch(arrays, schema=writer.schema))
 
 
+def _exit_with_server() -> None:
+    """End the process if the server was killed. Only the server reads its output."""
+    while not is_output_closed():
+        time.sleep(WATCH_INTERVAL)
+    os._exit(1)
+
+
 def main() -> None:
+    threading.Thread(target=_exit_with_server, daemon=True).start()
     if hasattr(os, "nice"):
         os.nice(10)  # requests come first
     spec = ReportSpec(**json.load(sys.stdin))

@@ -21,7 +21,6 @@ import os
 import shutil
 import sqlite3
 import subprocess
-import sys
 import tempfile
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -31,6 +30,7 @@ from time import monotonic
 
 from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.exchange import Services
+from bleepstore.interprocess.system import environment_without_secrets, start_module
 from bleepstore.metadata import BucketRecord, Listing, ObjectEntry, VersionEntry
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.version_copy import COLUMNS, CREATE
@@ -49,6 +49,12 @@ VERSIONS = "versions.db"
 ROW_BYTES = 300
 """Disk space that a version needs in temporary files, at most, unless its key is very long."""
 VERSIONS_PER_PAGE = 1000
+VARIABLES = (
+    *("LANG", "LC_ALL", "LC_CTYPE", "PYTHONUTF8"),  # it must encode paths as the server does
+    *("TMPDIR", "SQLITE_TMPDIR"),
+    "ARROW_DEFAULT_MEMORY_POOL",
+)
+"""The program that writes the data files inherits these, in addition to the variables for its imports."""
 
 
 class ReportFailed(Exception):
@@ -172,9 +178,13 @@ async def _format(
 
 async def _run(spec: bytes) -> tuple[int, bytes, bytes]:
     """Exit status, output and errors of the program. It is killed if the caller is cancelled."""
-    command = (sys.executable, "-P", "-m", "bleepstore_features.inventory.files")
-    pipe = subprocess.PIPE
-    process = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe)  # noqa: S603, ASYNC220
+    process = start_module(
+        "bleepstore_features.inventory.files",
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env=environment_without_secrets(*VARIABLES),
+    )
     running = asyncio.ensure_future(asyncio.to_thread(process.communicate, spec))
     try:
         output, errors = await asyncio.shield(running)
