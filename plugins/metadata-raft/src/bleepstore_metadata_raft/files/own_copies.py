@@ -7,6 +7,7 @@ import contextlib
 import logging
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 
+from bleepstore.backoff import Backoff
 from bleepstore.storage import Blob, BlobReader, Damaged, StorageBackend, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.files.batching import AT_ONCE
@@ -58,7 +59,7 @@ class OwnCopies:
     async def _keep_trying(self, blob: Blob, damage: Damaged) -> None:
         """Try to replace a copy as long as a node that does not answer may have an intact one."""
         level = logging.WARNING
-        pause = PAUSE
+        backoff = Backoff(PAUSE, MAX_PAUSE)
         may_succeed = True
         while may_succeed:
             try:
@@ -73,8 +74,7 @@ class OwnCopies:
 
             # Pause even after the last attempt. Two nodes with damaged copies would otherwise keep
             # reporting the damage to each other.
-            await asyncio.sleep(pause)
-            pause = min(2 * pause, MAX_PAUSE)
+            await asyncio.sleep(backoff.next_delay())
 
     async def stop(self) -> None:
         """Cancel the replacements. A later read or scrub finds the damage again."""

@@ -9,6 +9,7 @@ from time import monotonic
 
 from bleepstore._time_units import seconds_in_words
 from bleepstore.admin_calls import Json
+from bleepstore.backoff import Backoff
 from bleepstore.backups.child_command import ChildCommands
 from bleepstore.exchange import Services
 from bleepstore.terminal import DONE, FOUND, INTERRUPTED, CommandFailed
@@ -101,10 +102,12 @@ class _Job:
         ):  # locks exclude only this node's runs
             if any(run.place == url and run.outcome == "running" for run in node.backups):
                 raise CommandFailed(f"the node {node.node} is making a backup: try again later")
-        pause = 1
-        while (ending := await run_child(self._commands, self._services, url, self._note_sent)).is_busy:
-            await asyncio.sleep(pause)  # the other run may lack the latest writes
-            pause = min(2 * pause, MAX_PAUSE)
+        backoff = Backoff(1, MAX_PAUSE)
+        while True:
+            ending = await run_child(self._commands, self._services, url, self._note_sent)
+            if not ending.is_busy:
+                break
+            await asyncio.sleep(backoff.next_delay())  # the other run may lack the latest writes
         if ending.failure:
             log.warning("the requested backup to %s failed: %s", url, ending.failure)
             raise CommandFailed(ending.failure)

@@ -28,6 +28,7 @@ import math
 from collections.abc import Sequence
 from time import monotonic
 
+from bleepstore.backoff import Backoff
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.storage import Measure, StorageFault, Unavailable
 from bleepstore.turns import is_set_within
@@ -197,7 +198,8 @@ class RepairSchedule:
 
     async def _run_rounds(self) -> None:
         repair = self.repair
-        delay = min(DELAYS)
+        backoff = Backoff(*DELAYS)
+        backoff.next_delay()  # if the first round repairs nothing, its delay is already doubled
         layout = self._membership.layout
         while True:
             # Other processes learn about new holders a moment later. A second round finds their writes.
@@ -208,11 +210,9 @@ class RepairSchedule:
             ended_at = monotonic()
 
             rest = min(REST * counting_seconds, MAX_REST)
-            min_delay, max_delay = DELAYS
             if self._is_due or repair.fetched or repair.deleted:
-                delay = min_delay
-            else:
-                delay = min(2 * delay, max_delay)
+                backoff.reset()
+            delay = backoff.next_delay()
 
             # Each event can change the length of the pause. New holders end it at once.
             while layout == self._membership.layout:
@@ -227,7 +227,8 @@ class RepairSchedule:
                     pause = max(WAITING_REST * counting_seconds, WAITING_DELAY)
                 else:
                     pause = IDLE_INTERVAL
-                    delay = min_delay
+                    backoff.reset()
+                    delay = backoff.next_delay()
 
                 seconds_left = ended_at + pause - monotonic()
                 if seconds_left <= 0:
