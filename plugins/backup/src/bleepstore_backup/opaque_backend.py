@@ -86,10 +86,11 @@ def check_blob_names(database: Path) -> None:
 
 def _first_invalid_name(connection: sqlite3.Connection) -> object:
     for table in ("current", "history", "segments", "garbage"):
-        query = f"SELECT blob FROM {table} WHERE blob NOT NULL AND NOT ({_IS_BLOB_NAME})"  # noqa: S608
+        condition = f"blob NOT NULL AND NOT ({_IS_BLOB_NAME})"
         if table == "garbage":
-            query += " AND handle IS NULL"  # the other rows name uploads, and never reach the backend
-        row = connection.execute(f"{query} LIMIT 1").fetchone()
+            condition += " AND handle IS NULL"  # the other rows name uploads, and never reach the backend
+        query = f"SELECT blob FROM {table} WHERE {condition} LIMIT 1"  # noqa: S608 - only constants
+        row = connection.execute(query).fetchone()
         if row is not None:
             return row[0]
     return None
@@ -100,7 +101,7 @@ def _spec(options: Namespace) -> StorageSpec:
     for specs in options.plugins.manager.hook.bleepstore_storage_backends():
         for spec in specs:
             if spec.name == name:
-                return spec  # type: ignore[no-any-return]
+                return spec  # type: ignore[no-any-return]  # pluggy's hooks are untyped
     raise CommandFailed(f"storage.backend: no plugin provides {name!r}")
 
 
