@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from threading import RLock
 
-from bleepstore_testing.server.redirection import redirected
+from bleepstore_testing.server.redirection.redirections import redirected
 from bleepstore_testing.server.redirection.route import Protection
 from bleepstore_testing.server.rehearsing import POSITION
 from bleepstore_testing.server.server import Server

@@ -329,7 +329,7 @@ class Rehearsing(ABC):
 
 def _forget_cached() -> None:
     """Empty the caches of the data libraries, if they are redirected."""
-    if redirection := sys.modules.get("bleepstore_testing.server.redirection"):
+    if redirection := sys.modules.get("bleepstore_testing.server.redirection.redirections"):
         redirection.forget_cached()
 
 

@@ -190,7 +190,7 @@ class Server(Rehearsing):
         Unlike :meth:`environment`, it also applies to existing clients, and to those of botocore that have
         their own endpoint. Raises RuntimeError for an unknown version of botocore.
         """
-        from bleepstore_testing.server.redirection import redirected
+        from bleepstore_testing.server.redirection.redirections import redirected
 
         return redirected(self)
 
