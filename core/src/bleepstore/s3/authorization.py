@@ -546,18 +546,14 @@ async def _allowed(
 ) -> bool:
     """Ask the authorizers. If the result is ``False``, ``x.refusal`` has the reason."""
     identity = x.authentication.identity
-    access = object.__new__(Access)  # three times as fast as a call with keywords
-    access.identity = identity
-    access.permission = permission
-    access.exchange = x
+    # Each request runs this, and an assignment is faster than a further keyword argument.
+    access = Access(identity=identity, permission=permission, exchange=x)
     access.facts = facts
     access.bucket = bucket
     access.object = record
     access.upload = upload
     access.key = key
     access.version = version
-    access.key_prefix = None
-    access.rule = ""
 
     # The access key counts as used even if the request is refused.
     if identity.user is not None:
