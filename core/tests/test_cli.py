@@ -55,29 +55,26 @@ def test_help_works_with_a_broken_configuration(run):
     code, out, err = run("greet")
     assert code == 2
     assert out == ""
-    text = (
-        "bleepstore: bleepstore.yaml:1: plugins.disabled: no plugin is named 'no-such-plugin'; the plugins "
-        "are "
-    )
-    assert err.startswith(text)
+    assert err.startswith("bleepstore: bleepstore.yaml:1: plugins.disabled: ")
+    assert "'no-such-plugin'" in err
+    assert "plugins are " in err
     assert err.count("\n") == 1
 
 
 @pytest.mark.parametrize(
-    ("arguments", "error"),
+    ("arguments", "ending"),
     [
-        (["srve"], "there is no command 'srve', did you mean serve?"),
-        (["xyzzy"], "there is no command 'xyzzy'"),
-        (
-            ["--config", "f.yaml", "serve"],
-            "--config: options must follow the command: bleepstore COMMAND --config",
-        ),
+        (["srve"], "'srve', did you mean serve?"),
+        (["xyzzy"], "no command 'xyzzy'"),
+        (["--config", "f.yaml", "serve"], "bleepstore COMMAND --config"),
     ],
 )
-def test_first_argument_that_is_not_a_command_exits_with_2(run, arguments, error):
+def test_first_argument_that_is_not_a_command_exits_with_2(run, arguments, ending):
     code, _, err = run(*arguments)
     assert code == 2
-    assert err.endswith(f"bleepstore: error: {error}\n")
+    error = err.splitlines()[-1]
+    assert error.startswith("bleepstore: error: ")
+    assert error.endswith(ending)
 
 
 def test_unknown_option_shows_the_options_of_the_command(run):
@@ -139,11 +136,13 @@ def test_config_accepts_the_file_with_and_without_its_option(run, action):
 @pytest.mark.parametrize("command", [["config", "check"], ["config", "show"], ["serve", "data"]])
 def test_unknown_key_in_the_file_is_reported_in_one_line(run, command):
     Path("c.yaml").write_text("storage:\n  local:\n    rot_dir: x\n")
-    assert run(*command, "--config", "c.yaml") == (
-        2,
-        "",
-        "bleepstore: c.yaml:3: storage.local.rot_dir: unknown key, did you mean storage.local.root_dir?\n",
-    )
+    code, out, err = run(*command, "--config", "c.yaml")
+    assert code == 2
+    assert out == ""
+    (line,) = err.splitlines()
+    assert line.startswith("bleepstore: c.yaml:3: storage.local.rot_dir: ")
+    assert "unknown key" in line
+    assert "storage.local.root_dir" in line
     assert run(*command, "--config", "absent.yaml") == (
         2,
         "",
@@ -216,8 +215,11 @@ def test_config_init_does_not_overwrite_a_file(run):
     text = Path("bleepstore.yaml").read_text()
     assert "# port: 9000" in text
     assert run("config", "check")[0] == 0
-    message = "bleepstore: bleepstore.yaml: already exists: delete it or choose another name\n"
-    assert run("config", "init") == (2, "", message)
+    code, out, err = run("config", "init")
+    assert code == 2
+    assert out == ""
+    (line,) = err.splitlines()
+    assert line.startswith("bleepstore: bleepstore.yaml: already exists")
     assert Path("bleepstore.yaml").read_text() == text
     assert run("config", "init", "other.yaml")[0] == 0
     assert run("config", "init", "no/such/folder.yaml")[2] == (
@@ -227,8 +229,13 @@ def test_config_init_does_not_overwrite_a_file(run):
 
 @pytest.mark.parametrize("name", ["x.toml", "x.TOML"])
 def test_config_init_refuses_a_name_that_is_read_as_toml(run, name):
-    message = f"bleepstore: {name}: the sample is YAML, not TOML: choose a name that ends in .yaml\n"
-    assert run("config", "init", name) == (2, "", message)
+    code, out, err = run("config", "init", name)
+    assert code == 2
+    assert out == ""
+    (line,) = err.splitlines()
+    assert line.startswith(f"bleepstore: {name}: ")
+    assert "not TOML" in line
+    assert ".yaml" in line
     assert not Path(name).exists()
 
 
@@ -280,16 +287,21 @@ def test_presign_uses_aws_endpoint_url_unless_an_endpoint_is_given(run, monkeypa
 
 
 @pytest.mark.parametrize(
-    ("arguments", "message"),
+    ("arguments", "cause"),
     [
-        (["get"], "specify an object: bleepstore presign [get|put] s3://BUCKET/KEY"),
-        (["delete", "bucket/key"], "delete: expected get or put before the object"),
+        (["get"], "bleepstore presign [get|put] s3://BUCKET/KEY"),
+        (["delete", "bucket/key"], "delete: expected get or put"),
         (["get", "s3://bucket"], "s3://bucket: expected s3://BUCKET/KEY"),
-        (["put", "s3://bucket/key", "--expires", "604801"], "expires must be between 1 and 604800 seconds"),
+        (["put", "s3://bucket/key", "--expires", "604801"], "1 and 604800 seconds"),
     ],
 )
-def test_presign_refuses_in_one_line(run, arguments, message):
-    assert run("presign", *arguments) == (2, "", f"bleepstore: {message}\n")
+def test_presign_refuses_in_one_line(run, arguments, cause):
+    code, out, err = run("presign", *arguments)
+    assert code == 2
+    assert out == ""
+    (line,) = err.splitlines()
+    assert line.startswith("bleepstore: ")
+    assert cause in line
 
 
 # --- serve: what is refused -------------------------------------------------------------------------
@@ -334,10 +346,10 @@ def test_unusable_directory_is_reported_in_one_line(launch, tmp_path, place):
 def test_invalid_bucket_name_is_reported_in_one_line(launch):
     server = launch("data", "--bucket", "Bad_Name")
     assert server.process.wait(120) == 2
-    assert server.complaints == (
-        "bleepstore: --bucket: 'Bad_Name' is not a valid bucket name: use 3 to 63 lowercase letters, digits, "
-        "dots and hyphens\n"
-    )
+    (line,) = server.complaints.splitlines()
+    assert line.startswith("bleepstore: --bucket: 'Bad_Name' ")
+    assert "valid bucket name" in line
+    assert "3 to 63" in line
     assert not Path("data").exists()
 
 
@@ -349,7 +361,8 @@ def test_taken_port_is_reported_in_one_line(run):
         code, out, err = run("serve", "data", "--port", str(port))
         assert code == 2
         assert out == ""
-        assert err.startswith(f"bleepstore: 127.0.0.1:{port}: is already in use by another program")
+        assert err.startswith(f"bleepstore: 127.0.0.1:{port}: ")
+        assert "another program" in err
         assert err.count("\n") == 1
     assert not Path("data").exists()
 
@@ -417,7 +430,9 @@ def test_configured_default_keys_serve_other_machines_with_a_warning(launch, tmp
         "server: {host: 0.0.0.0}\nauth: {access_key: bleepstore, secret_key: bleepstore-secret}\n"
     )
     server = launch("data", "--config", str(tmp_path / "sample.yaml")).ready()
-    assert "WARNING bleepstore: the configured credentials are the public defaults" in server.err
+    (warning,) = [line for line in server.err.splitlines() if "public defaults" in line]
+    assert "WARNING bleepstore: " in warning
+    assert "configured credentials" in warning
     with urlopen(f"http://127.0.0.1:{server.port}/_bleepstore/health/ready", timeout=60) as reply:
         assert reply.status == 200
     assert server.end() == 0

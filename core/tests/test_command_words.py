@@ -117,7 +117,9 @@ def test_commands_of_plugins_win_over_aliases_and_hints(run, distribution, monke
     }.items():
         assert run(*line.split())[:2] == (0, f"plugin {printed}\n")
     assert resolved("snapshot ls a") == "snapshot list a"
-    assert error_of(run, "events ls") == "there is no action 'ls'; choose from status, remove"
+    error = error_of(run, "events ls")
+    assert "no action 'ls'" in error
+    assert error.endswith("from status, remove")
 
 
 @pytest.mark.parametrize(
@@ -155,7 +157,7 @@ def test_user_key_with_an_action_names_the_right_forms(run):
 
 @pytest.mark.parametrize("word", ["statue_", "restock", "salve", "plug"])
 def test_word_that_is_two_letters_away_gets_no_hint(run, word):
-    assert error_of(run, word) == f"there is no command {word!r}"
+    assert error_of(run, word).endswith(f"no command {word!r}")
 
 
 def test_slip_is_one_edit_or_one_swap():

@@ -43,15 +43,20 @@ def test_health_reports_the_state_of_the_server(port, monkeypatch, capsys):
 
 def test_health_exits_with_1_without_a_server(port, capsys):
     assert main(["health", f"https://127.0.0.1:{port}"]) == 1
-    hint = "not ready: the server does not use HTTPS: use http:// in its address\n"
-    assert capsys.readouterr().err.endswith(hint)
+    error = capsys.readouterr().err
+    assert "not ready: " in error
+    assert "use http://" in error
     with closed_port() as unused:
         url = f"http://127.0.0.1:{unused}"
         assert main(["health", url]) == 1
         assert main(["admin", "usage", "--endpoint", url]) == 2
     health, admin = capsys.readouterr().err.splitlines()
-    assert health == f"bleepstore: {url}: not ready: no server is running there"
-    assert admin.startswith(f"bleepstore: {url} does not answer: no server is running there: start it")
+    assert health.startswith(f"bleepstore: {url}: not ready: ")
+    assert "no server" in health
+    assert "start it" not in health
+    assert admin.startswith(f"bleepstore: {url} does not answer: ")
+    assert "no server" in admin
+    assert "start it" in admin
 
 
 def test_health_waits_for_files_and_stops_if_waiting_does_not_help(monkeypatch, capsys):

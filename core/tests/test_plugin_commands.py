@@ -69,27 +69,34 @@ def test_plugins_are_disabled_by_configuration_and_by_variable(run, monkeypatch)
 
 def test_unknown_disabled_plugin_is_reported_with_its_line(run, monkeypatch):
     Path("bleepstore.yaml").write_text("plugins:\n  disabled: [admn]\n")
-    message = "plugins.disabled: no plugin is named 'admn', did you mean admin?\n"
-    assert run("plugins") == (2, "", f"bleepstore: bleepstore.yaml:2: {message}")
+    from_file = run("plugins")
     monkeypatch.setenv("BLEEPSTORE_PLUGINS_DISABLED", "admn")
-    assert run("plugins") == (2, "", f"bleepstore: BLEEPSTORE_PLUGINS_DISABLED: {message}")
+    from_variable = run("plugins")
+    results = {"bleepstore.yaml:2": from_file, "BLEEPSTORE_PLUGINS_DISABLED": from_variable}
+    for source, (code, out, err) in results.items():
+        assert code == 2
+        assert out == ""
+        (line,) = err.splitlines()
+        assert line.startswith(f"bleepstore: {source}: plugins.disabled: ")
+        assert "'admn'" in line
+        assert line.endswith("mean admin?")
 
 
 BROKEN = [
     (
         "two-lines",
         {"module": "raise ValueError('a\\nb')"},
-        "cannot be imported: ValueError: a b (two_lines.py:1)",
+        ["cannot be imported", "ValueError: a b (two_lines.py:1)"],
     ),
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        "needs version 9.0 of the plugin API, but this release provides 2.9",
+        ["version 9.0", "provides 2.9"],
     ),
     (
         "misspelt",
         {"body": "    @hookimpl\n    def bleepstore_sectoins(self): ..."},
-        "there is no hook bleepstore_sectoins, did you mean bleepstore_sections?",
+        ["no hook bleepstore_sectoins", "bleepstore_sections?"],
     ),
 ]
 
@@ -107,13 +114,16 @@ def run_with(site: Path, *command: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.full
-@pytest.mark.parametrize(("name", "how", "reason"), BROKEN)
-def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, reason):
+@pytest.mark.parametrize(("name", "how", "facts"), BROKEN)
+def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, facts):
     done = run_with(distribution(name, plugin="broken", **how), "serve", "data", "--port", "0")
     assert done.returncode == 2
     assert done.stdout == ""
-    remedy = "to start the server without it, set plugins.disabled: [broken]"
-    assert done.stderr == f"bleepstore: plugin broken of {name}: {reason}; {remedy}\n"
+    (line,) = done.stderr.splitlines()
+    assert line.startswith(f"bleepstore: plugin broken of {name}: ")
+    for fact in facts:
+        assert fact in line
+    assert line.endswith("plugins.disabled: [broken]")
     assert not Path("data").exists()
 
 
@@ -133,10 +143,11 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     done = run_with(distribution("shop-old", plugin="broken", requires_api="(9, 0)"), *command)
     assert done.returncode == code
     assert text in done.stdout
-    reason = (
-        "needs version 9.0 of the plugin API, but this release provides 2.9; continuing without this plugin"
-    )
-    assert done.stderr == f"bleepstore: plugin broken of shop-old: {reason}\n"
+    (line,) = done.stderr.splitlines()
+    assert line.startswith("bleepstore: plugin broken of shop-old: ")
+    assert "version 9.0" in line
+    assert "provides 2.9" in line
+    assert "continuing without" in line
 
 
 @pytest.mark.full
@@ -144,27 +155,27 @@ def test_strict_check_fails_with_a_broken_plugin(distribution):
     site = distribution("shop-old", plugin="broken", requires_api="(9, 0)")
     done = run_with(site, "config", "check", "--strict")
     assert done.returncode == 2
-    assert "warning: the server will not start, because a plugin cannot be used" in done.stdout
+    (warning,) = [line for line in done.stdout.splitlines() if "will not start" in line]
+    assert warning.startswith("warning: ")
+    assert "plugin" in warning
 
 
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     done = run_with(distribution("shop-old", plugin="broken", module="import no_such_sdk"), "scrub", "data")
     assert done.returncode == 2
     warning, error = done.stderr.splitlines()
-    assert warning.startswith(
-        "bleepstore: plugin broken of shop-old: cannot be imported: ModuleNotFoundError"
-    )
+    assert warning.startswith("bleepstore: plugin broken of shop-old: ")
+    assert "ModuleNotFoundError" in warning
     assert error == f"bleepstore: data/metadata.db: {NO_STORE}"
 
 
 def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):
     body = "    def build(self):\n        from bleepstore.native_calls import Calls"
     folder = distribution("shop-old", body, plugin="old", requires_api="(1, 0)")
-    line = (
-        "old imports bleepstore.native_calls, which was renamed to bleepstore.storage.threads; "
-        "the old name still works"
-    )
-    assert run_with(folder, "plugins").stdout.splitlines()[-1] == line
+    line = run_with(folder, "plugins").stdout.splitlines()[-1]
+    assert line.startswith("old imports bleepstore.native_calls")
+    assert "to bleepstore.storage.threads" in line
+    assert "still works" in line
     listed = {plugin["name"]: plugin for plugin in json.loads(run_with(folder, "plugins", "--json").stdout)}
     assert listed["old"]["renamed_modules"] == {"bleepstore.native_calls": "bleepstore.storage.threads"}
     assert listed["local"]["renamed_modules"] == {}

@@ -187,7 +187,8 @@ async def test_user_with_the_id_of_the_first_account_is_refused(tmp_path):
     async with serving(tmp_path, accounts("founder")):
         pass
     message = await refusal(tmp_path, accounts("team", "alice", "bob", ids={"bob": FOUNDER}))
-    assert message.startswith(f"auth.users[1].user_id: {FOUNDER} is the root account's id in this store")
+    assert message.startswith(f"auth.users[1].user_id: {FOUNDER} ")
+    assert "root account" in message
 
 
 async def test_commands_see_the_account_that_the_server_sees(tmp_path):

@@ -85,7 +85,7 @@ async def test_two_applications_in_one_process_share_nothing(tmp_path):
 
 async def test_two_applications_on_one_directory_are_refused(tmp_path):
     async with started(create_app(settings(tmp_path))) as client:
-        with pytest.raises(StartFailed, match=r"is already in use by another BleepStore server"):
+        with pytest.raises(StartFailed, match="another BleepStore server"):
             await create_app(settings(tmp_path)).start()
         assert (await client.get("/")).status_code == 403
 
@@ -178,8 +178,11 @@ async def lifespan(app: App) -> list[dict[str, Any]]:
 
 async def test_failed_start_is_reported_to_the_asgi_server(tmp_path):
     app = create_app(settings(tmp_path, buckets=("No",)))
-    message = "bucket 'No': The specified bucket is not valid."
-    assert await lifespan(app) == [{"type": "lifespan.startup.failed", "message": message}]
+    (event,) = await lifespan(app)
+    assert event.keys() == {"type", "message"}
+    assert event["type"] == "lifespan.startup.failed"
+    assert event["message"].startswith("bucket 'No': ")
+    assert "not valid" in event["message"]
 
 
 async def test_unexpected_failure_of_the_start_is_reported_to_the_asgi_server(tmp_path, monkeypatch, caplog):

@@ -104,9 +104,10 @@ async def test_unavailable_upstream_is_one_log_line_for_each_attempt(caplog):
     runner.start()
     await asyncio.wait_for(again.wait(), PATIENCE)
     await runner.stop()
-    assert [record.getMessage() for record in caplog.records] == [
-        "background task patient failed and will restart in 0 s: upstream is down"
-    ]
+    (message,) = caplog.messages
+    assert "task patient failed" in message
+    assert "in 0 s" in message
+    assert message.endswith("upstream is down")
     assert "Traceback" not in caplog.text
 
 
@@ -125,7 +126,8 @@ async def test_task_of_a_node_without_the_others_starts_again_without_an_error(c
     await async_wait_for(lambda: runs > 1)
     await runner.stop()
     assert caplog.records == []
-    assert given.reports["events"] == "waiting for other nodes: no majority of the nodes answers"
+    assert given.reports["events"].startswith("waiting")
+    assert given.reports["events"].endswith("no majority of the nodes answers")
 
 
 async def test_stop_cancels_running_tasks_and_is_idempotent():

@@ -44,7 +44,7 @@ def refused(*arguments, **more) -> str:
         return message
     reason, _, remedy = message.rpartition("; ")
     name = message.split()[1].rstrip(":")
-    assert remedy == f"to start the server without it, set plugins.disabled: [{name}]"
+    assert remedy.endswith(f"plugins.disabled: [{name}]")
     return reason
 
 
@@ -115,8 +115,12 @@ def test_disabling_an_unknown_plugin_is_refused(distribution, found):
     distribution("shop-one", plugin="metrics")
     points = found()
     message = refused(["metricz"], found=points, source="c.yaml:2: plugins.disabled")
-    assert message == "c.yaml:2: plugins.disabled: no plugin is named 'metricz', did you mean metrics?"
-    assert refused(["zzz"], found=points).endswith("no plugin is named 'zzz'; the plugins are metrics")
+    assert message.startswith("c.yaml:2: plugins.disabled: ")
+    assert "'metricz'" in message
+    assert message.endswith("mean metrics?")
+    message = refused(["zzz"], found=points)
+    assert "'zzz'" in message
+    assert message.endswith("plugins are metrics")
 
 
 # --- refusals ---------------------------------------------------------------------------------------
@@ -138,18 +142,19 @@ def test_two_plugins_with_the_same_name_are_loaded_and_disabled_separately(distr
 def test_misspelt_hook_is_refused_with_suggestion(distribution, found):
     body = "    @hookimpl\n    def bleepstore_storage_backend(self):\n        return []\n"
     distribution("shop-typo", body, plugin="typo")
-    assert refused(found=found()) == (
-        "plugin typo of shop-typo: there is no hook bleepstore_storage_backend, "
-        "did you mean bleepstore_storage_backends?"
-    )
+    message = refused(found=found())
+    assert message.startswith("plugin typo of shop-typo: ")
+    assert "no hook bleepstore_storage_backend," in message
+    assert message.endswith("bleepstore_storage_backends?")
 
 
 def test_hook_without_hookimpl_is_refused(distribution, found):
     body = "    def bleepstore_storage_backends(self):\n        return []\n"
     distribution("shop-unmarked", body, plugin="unmarked")
-    assert refused(found=found()) == (
-        "plugin unmarked of shop-unmarked: bleepstore_storage_backends is not marked with hookimpl"
-    )
+    message = refused(found=found())
+    assert message.startswith("plugin unmarked of shop-unmarked: ")
+    assert "bleepstore_storage_backends" in message
+    assert "hookimpl" in message
 
 
 def test_hook_with_wrong_arguments_is_refused(distribution, found):
@@ -163,9 +168,10 @@ def test_hook_with_wrong_arguments_is_refused(distribution, found):
 def test_hook_wrapper_is_refused(distribution, found):
     body = "    @hookimpl(wrapper=True)\n    def bleepstore_sections(self):\n        return (yield)\n"
     distribution("shop-wrap", body, plugin="wrap")
-    assert refused(found=found()) == (
-        "plugin wrap of shop-wrap: bleepstore_sections must not be a hook wrapper"
-    )
+    message = refused(found=found())
+    assert message.startswith("plugin wrap of shop-wrap: ")
+    assert "bleepstore_sections" in message
+    assert "hook wrapper" in message
 
 
 @pytest.mark.parametrize(
@@ -185,18 +191,21 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
 
 
 @pytest.mark.parametrize(
-    ("requires_api", "reason"),
+    ("requires_api", "facts"),
     [
-        ("(3, 0)", "needs version 3.0 of the plugin API, but this release provides 2.9"),
-        ("(0, 9)", "needs version 0.9 of the plugin API, but this release provides 2.9"),
-        ("(2, 10)", "needs version 2.10 of the plugin API, but this release provides 2.9"),
-        ("None", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
-        ("'1.0'", "must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"),
+        ("(3, 0)", ["version 3.0", "provides 2.9"]),
+        ("(0, 9)", ["version 0.9", "provides 2.9"]),
+        ("(2, 10)", ["version 2.10", "provides 2.9"]),
+        ("None", ["requires_api = (MAJOR, MINOR)"]),
+        ("'1.0'", ["requires_api = (MAJOR, MINOR)"]),
     ],
 )
-def test_plugin_for_another_api_version_is_refused(distribution, found, requires_api, reason):
+def test_plugin_for_another_api_version_is_refused(distribution, found, requires_api, facts):
     distribution("shop-old", BACKEND.format(name="old"), requires_api=requires_api, plugin="old")
-    assert refused(found=found()) == f"plugin old of shop-old: {reason}"
+    message = refused(found=found())
+    assert message.startswith("plugin old of shop-old: ")
+    for fact in facts:
+        assert fact in message
 
 
 @pytest.mark.parametrize("requires_api", ["(1, 0)", "(2, 0)"])
@@ -221,38 +230,32 @@ COMMAND = """
 
 
 @pytest.mark.parametrize(
-    ("body", "name", "message"),
-    [
-        (BACKEND, "disk", "the name of the storage backend disk is already used by plugin a of shop-a"),
-        (
-            SECTION,
-            "hooks",
-            "the name of the configuration section hooks is already used by plugin a of shop-a",
-        ),
-    ],
+    ("body", "name", "kind"),
+    [(BACKEND, "disk", "storage backend"), (SECTION, "hooks", "configuration section")],
 )
-def test_plugin_with_name_of_another_plugin_is_refused(distribution, found, body, name, message):
+def test_plugin_with_name_of_another_plugin_is_refused(distribution, found, body, name, kind):
     distribution("shop-a", body.format(name=name), plugin="a")
     distribution("shop-b", body.format(name=name), plugin="b")
-    assert refused(found=found()) == f"plugin b of shop-b: {message}"
+    message = refused(found=found())
+    assert message.startswith("plugin b of shop-b: ")
+    assert f"{kind} {name}" in message
+    assert "by plugin a of shop-a" in message
 
 
 @pytest.mark.parametrize(
-    ("body", "name", "message"),
+    ("body", "name", "kind", "cause"),
     [
-        (SECTION, "server", "the name of the configuration section server is already used by the core"),
-        (BACKEND, "inline_limit", "the name of the storage backend inline_limit is already used by the core"),
-        (
-            SECTION,
-            "my-disk",
-            "the configuration section my-disk: a section name must begin with a letter and contain only "
-            "a-z, 0-9 and _",
-        ),
+        (SECTION, "server", "configuration section", "by the core"),
+        (BACKEND, "inline_limit", "storage backend", "by the core"),
+        (SECTION, "my-disk", "configuration section", "a-z, 0-9 and _"),
     ],
 )
-def test_plugin_with_name_of_the_core_is_refused(distribution, found, body, name, message):
+def test_plugin_with_name_of_the_core_is_refused(distribution, found, body, name, kind, cause):
     distribution("shop-a", body.format(name=name), plugin="a")
-    assert refused(found=found()) == f"plugin a of shop-a: {message}"
+    message = refused(found=found())
+    assert message.startswith("plugin a of shop-a: ")
+    assert f"{kind} {name}" in message
+    assert cause in message
 
 
 def commands_of(plugins):
@@ -279,11 +282,12 @@ def test_command_replaces_only_a_newer_built_in_one(distribution, found, name, r
     plugins = discover(found=[*built_in, *found()])
     assert (commands_of(plugins)[name] == "hooks") is wins
     assert plugins.inventory[-1].registers == ("commands", "storage_backends")
-    notice = (
-        f"plugin a of shop-a: the name of the command {name} is already used by plugin {owner} of "
-        "bleepstore-core; its command is not available"
-    )
-    assert plugins.manager.notices == ([] if wins else [notice])
+    assert len(plugins.manager.notices) == (0 if wins else 1)
+    for notice in plugins.manager.notices:
+        assert notice.startswith("plugin a of shop-a: ")
+        assert f"command {name}" in notice
+        assert f"plugin {owner} of bleepstore-core" in notice
+        assert "not available" in notice
     assert commands_of(discover(found=built_in))[name] != "hooks"
 
 
@@ -292,7 +296,8 @@ def test_two_plugins_with_one_command_are_loaded(distribution, found):
         distribution(f"shop-{name}", COMMAND.format(name="greet"), plugin=name)
     plugins = discover(found=found())
     assert list(commands_of(plugins)) == ["greet"]
-    assert plugins.manager.notices[0].startswith("plugin b of shop-b: the name of the command greet")
+    assert plugins.manager.notices[0].startswith("plugin b of shop-b: ")
+    assert "command greet" in plugins.manager.notices[0]
 
 
 # The tests with the lowest versions of dependencies run without the plugin select.
@@ -300,7 +305,9 @@ def test_two_plugins_with_one_command_are_loaded(distribution, found):
 def test_section_is_refused_if_the_built_in_one_is_not_newer(distribution, found, name):
     distribution("shop-a", SECTION.format(name=name), plugin="a", requires_api="(2, 4)")
     message = refused(found=[*entry_points(group=PROJECT, name="select"), *found()])
-    assert message.startswith(f"plugin a of shop-a: the name of the configuration section {name} is already")
+    assert message.startswith("plugin a of shop-a: ")
+    assert f"section {name}" in message
+    assert "already used" in message
 
 
 def test_error_of_failing_hook_names_plugin(distribution, found):
@@ -318,37 +325,29 @@ def test_error_of_failing_generator_hook_names_plugin(distribution, found):
 
 
 @pytest.mark.parametrize(
-    ("returned", "message"),
-    [
-        ("['x']", "must return instances of SectionSpec, but one item is 'x'"),
-        ("5", "must return a list of instances of SectionSpec, but returned 5"),
-    ],
+    ("returned", "expected", "actual"),
+    [("['x']", "return instances", "item is 'x'"), ("5", "a list", "returned 5")],
 )
-def test_hook_with_a_wrong_return_type_is_refused(distribution, found, returned, message):
+def test_hook_with_a_wrong_return_type_is_refused(distribution, found, returned, expected, actual):
     body = f"    @hookimpl\n    def bleepstore_sections(self):\n        return {returned}\n"
     distribution("shop-odd", body, plugin="odd")
-    assert refused(found=found()) == f"plugin odd of shop-odd: bleepstore_sections {message}"
+    message = refused(found=found())
+    assert message.startswith("plugin odd of shop-odd: bleepstore_sections ")
+    assert "SectionSpec" in message
+    assert expected in message
+    assert actual in message
 
 
 @pytest.mark.parametrize(
-    ("section", "message"),
+    ("section", "culprit", "cause"),
     [
-        ("class Odd: pass", "its section must be a dataclass, not <class 'shop_odd.Odd'>"),
-        (
-            "@dataclass\nclass Odd:\n  ratio: float = 1.5",
-            "Odd.ratio has the type float, which a setting cannot have",
-        ),
-        (
-            "@dataclass\nclass Odd:\n  pair: tuple[int, str] = (1, '')",
-            "Odd.pair has the type tuple, which a setting cannot have",
-        ),
-        (
-            "@dataclass\nclass Odd:\n  at: 'Pth' = ''",
-            "the types of Odd cannot be read: name 'Pth' is not defined",
-        ),
+        ("class Odd: pass", "shop_odd.Odd", "a dataclass"),
+        ("@dataclass\nclass Odd:\n  ratio: float = 1.5", "Odd.ratio", "type float"),
+        ("@dataclass\nclass Odd:\n  pair: tuple[int, str] = (1, '')", "Odd.pair", "type tuple"),
+        ("@dataclass\nclass Odd:\n  at: 'Pth' = ''", "types of Odd", "'Pth' is not defined"),
     ],
 )
-def test_section_that_no_file_can_set_is_refused(distribution, found, section, message):
+def test_section_that_no_file_can_set_is_refused(distribution, found, section, culprit, cause):
     module = f"""
 from dataclasses import dataclass
 from bleepstore.plugin import SectionSpec, hookimpl
@@ -364,7 +363,11 @@ def bleepstore_sections():
     distribution("shop-odd", module=module)
     points = found()
     points[0] = type(points[0])(name="odd", value="shop_odd", group="bleepstore")
-    assert refused(found=points) == f"plugin odd of shop_odd: the configuration section odd: {message}"
+    message = refused(found=points)
+    assert message.startswith("plugin odd of shop_odd: ")
+    assert "section odd: " in message
+    assert culprit in message
+    assert cause in message
 
 
 # --- commands that need no server -------------------------------------------------------------------

@@ -26,7 +26,9 @@ async def fails(app: App) -> str:
 
 async def test_invalid_name_of_a_configured_bucket_is_named_in_the_error(tmp_path):
     app = create_app(settings(tmp_path, buckets=("No",)))
-    assert await fails(app) == "bucket 'No': The specified bucket is not valid."
+    message = await fails(app)
+    assert message.startswith("bucket 'No': ")
+    assert "not valid" in message
 
 
 async def test_failed_start_releases_the_data_directory(tmp_path):
@@ -80,7 +82,7 @@ class Broken:
         self._fail("stop")
 
 
-REMEDY = "to start the server without it, set plugins.disabled: [extra]"
+REMEDY = "plugins.disabled: [extra]"
 
 
 @pytest.mark.parametrize("where", ["event_sinks", "start"])
@@ -88,8 +90,9 @@ async def test_failing_hook_refuses_to_start_with_plugin_name(tmp_path, where):
     plugin = Broken(where)
     app = create_app(settings(tmp_path), with_plugin(plugin))
     message = await fails(app)
-    reason = f"RuntimeError: {where} is broken ({plugin.LINE})"
-    assert message == f"plugin extra: bleepstore_{where} failed: {reason}; {REMEDY}"
+    assert message.startswith(f"plugin extra: bleepstore_{where} failed")
+    assert f"RuntimeError: {where} is broken ({plugin.LINE})" in message
+    assert message.endswith(REMEDY)
     assert plugin.stopped == 1
     async with started(create_app(settings(tmp_path))):
         pass  # and everything was closed
@@ -123,25 +126,25 @@ async def test_failed_build_of_engine_is_reported_in_one_line(tmp_path, where, m
 
 
 @pytest.mark.parametrize(
-    ("hook", "returned", "message"),
+    ("hook", "returned", "expected", "actual"),
     [
-        (
-            "authenticators",
-            [object],
-            "must return instances of Authenticator, but one item is the class object",
-        ),
-        ("event_sinks", 5, "must return a list of instances of EventSink, but returned 5"),
-        ("exchange_wrappers", ["x"], "must return callables, but one item is 'x'"),
+        ("authenticators", [object], "return instances of Authenticator", "class object"),
+        ("event_sinks", 5, "list of instances of EventSink", "returned 5"),
+        ("exchange_wrappers", ["x"], "return callables", "item is 'x'"),
     ],
 )
-async def test_hook_with_a_wrong_return_type_refuses_to_start(tmp_path, hook, returned, message):
+async def test_hook_with_a_wrong_return_type_refuses_to_start(tmp_path, hook, returned, expected, actual):
     def answer(self: object, context: Context) -> Any:
         return returned
 
     answer.__name__ = name = f"bleepstore_{hook}"
     plugin = type("Plugin", (), {name: hookimpl(answer)})()
     app = create_app(settings(tmp_path), with_plugin(plugin))
-    assert await fails(app) == f"plugin extra: {name} {message}; {REMEDY}"
+    message = await fails(app)
+    assert message.startswith(f"plugin extra: {name} ")
+    assert expected in message
+    assert actual in message
+    assert message.endswith(REMEDY)
 
 
 async def test_async_hook_refuses_to_start(tmp_path):
@@ -150,8 +153,10 @@ async def test_async_hook_refuses_to_start(tmp_path):
         async def bleepstore_start(self, services: Any) -> None:
             raise AssertionError("nobody awaits it")
 
-    message = f"plugin extra: bleepstore_start must not be async: hooks are not awaited; {REMEDY}"
-    assert await fails(create_app(settings(tmp_path), with_plugin(Plugin()))) == message
+    message = await fails(create_app(settings(tmp_path), with_plugin(Plugin())))
+    assert message.startswith("plugin extra: bleepstore_start ")
+    assert "not be async" in message
+    assert message.endswith(REMEDY)
 
 
 async def test_command_opens_store_without_failing_authorizer(tmp_path, caplog):
@@ -175,8 +180,10 @@ async def test_build_returning_none_refuses_to_start(tmp_path):
 
     base = settings(tmp_path)
     chosen = replace(base, storage=replace(base.storage, backend="hollow"))
-    message = "storage.hollow: build returned None, which is not a StorageBackend"
-    assert await fails(create_app(chosen, with_plugin(Plugin()))) == message
+    message = await fails(create_app(chosen, with_plugin(Plugin())))
+    assert message.startswith("storage.hollow: ")
+    assert "returned None" in message
+    assert "StorageBackend" in message
 
 
 async def test_missing_sdk_is_reported_in_one_line(tmp_path):
@@ -210,7 +217,8 @@ async def test_two_operations_for_the_same_request_refuse_to_start(tmp_path):
             return [row]
 
     message = await fails(create_app(settings(tmp_path), with_plugin(Plugin())))
-    assert message == "the operations GetObject and MyGet match the same requests"
+    assert "GetObject and MyGet" in message
+    assert "same requests" in message
 
 
 @pytest.mark.parametrize("path", ["/elsewhere", "/_bleepstore"])

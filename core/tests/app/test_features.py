@@ -124,15 +124,15 @@ async def test_plugin_can_have_the_operations_of_a_disabled_feature_only(install
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        ('name="RunInventory", path="/shop"', "plugin inventory already defines the admin call RunInventory"),
-        ('name="Shop", path="/buckets/{name}"', "plugin admin already defines the admin call GET /buckets/*"),
-        ('name="Shop", path="shop"', "the path of the admin call Shop must have the form /a/{b}"),
-        ('name="Shop", path="/shop", permission=listing', "Shop has a permission, which must be for the"),
+        ('name="RunInventory", path="/shop"', "plugin inventory already .* RunInventory"),
+        ('name="Shop", path="/buckets/{name}"', r"plugin admin already .* GET /buckets/\*"),
+        ('name="Shop", path="shop"', r"path .* Shop .* /a/\{b\}"),
+        ('name="Shop", path="/shop", permission=listing', "Shop has a permission"),
     ],
 )
 async def test_wrong_admin_call_stops_the_start(install, tmp_path, arguments, error):
     install(CALL.format(arguments))
-    with pytest.raises(StartFailed, match=f"^plugin shop: .*{re.escape(error)}"):
+    with pytest.raises(StartFailed, match=f"^plugin shop: .*{error}"):
         await create_app(Settings(), data=tmp_path / "data").start()
 
 

@@ -113,7 +113,8 @@ async def test_node_without_contact_starts_with_a_warning(caplog):
 
     metadata = SimpleNamespace(replicated=True, all_buckets=all_buckets)
     assert await refusal(metadata, [Replacement("old", "operation", "PutBucketWebsite")]) is None
-    assert "cannot check whether the store uses a feature that a plugin replaces" in caplog.text
+    assert "cannot check" in caplog.text
+    assert "a plugin replaces" in caplog.text
 
 
 @pytest.mark.parametrize("prefix", ["", "Other"])

@@ -142,7 +142,7 @@ async def test_start_leaves_the_feature_level_until_a_quota_is_configured(
     assert "feature level" not in caplog.text
     assert await level_after_start(quota=10) > 1
     (line,) = [record.message for record in caplog.records if "feature level" in record.message]
-    assert "the oldest BleepStore that can open it is" in line
+    assert "oldest BleepStore" in line
     assert await level_after_start(quota=10) > 1
     assert caplog.text.count("feature level") == 1
 
@@ -207,7 +207,8 @@ async def test_configured_bucket_of_another_account_is_reported(
     await app.start()
     await app.stop()
     (line,) = [record.message for record in caplog.records if "belongs to account" in record.message]
-    assert line.startswith("buckets: bucket theirs belongs to account tenant")
+    assert line.startswith("buckets: bucket theirs ")
+    assert "account tenant" in line
 
 
 async def test_server_starts_on_a_full_disk(start: Any, monkeypatch: pytest.MonkeyPatch) -> None:

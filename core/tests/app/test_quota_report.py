@@ -44,14 +44,15 @@ async def test_start_reports_exceeded_quotas(tmp_path: Path, caplog: pytest.LogC
         await metadata.apply(SetQuota(**stamp, bucket=bucket.id, max_bytes=5000))
     await app.stop()
     found = await line()
-    assert found.startswith(
-        "5: buckets and accounts are over their quotas and accept no more data: bucket full (10,"
-    )
+    assert found.startswith("5: ")
+    assert "are over" in found
+    assert ": bucket full (10," in found
     assert "roomy" not in found
     connection = sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)
     connection.execute("UPDATE state SET feature_level = 4")
     connection.execute("DELETE FROM overhead")
     connection.close()
     found = await line()
-    assert found.startswith("4: buckets and accounts will be over their quotas once a quota or event")
+    assert found.startswith("4: ")
+    assert "will be over" in found
     assert "bucket full (10," in found

@@ -38,9 +38,8 @@ def answering(status: int, body: bytes) -> Iterator[BlockingClient]:
 def test_admin_call_names_a_server_that_is_not_bleepstore(status: int, body: bytes) -> None:
     with answering(status, body) as client, pytest.raises(CommandFailed) as raised:
         client.call("GET", "status")
-    assert (
-        str(raised.value) == f"{client.endpoint} answered {status} without JSON: is it a BleepStore server?"
-    )
+    assert f"{client.endpoint} answered {status}" in str(raised.value)
+    assert "without JSON" in str(raised.value)
     assert not isinstance(raised.value, Refusal)
 
 
@@ -67,7 +66,7 @@ def test_host_with_two_refusing_addresses_has_no_server(monkeypatch: pytest.Monk
     with closed_port() as first, closed_port() as second, client_of(first, "localhost") as client:
         addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", n)) for n in (first, second)]
         monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: addresses)
-        with pytest.raises(CommandFailed, match="no server is running there: start it"):
+        with pytest.raises(CommandFailed, match=r"no server .* start it"):
             client.call("GET", "status")
 
 

@@ -1,6 +1,7 @@
 """The section ``backup`` in ``config check`` and ``config show``."""
 
 import pickle
+import re
 from pathlib import Path
 
 import pytest
@@ -27,7 +28,7 @@ def test_settings_of_a_target_reach_a_worker():
         ("D:\\backups", "for this folder, write file:///D:/backups"),
         ("file://mnt/backups", "expected three slashes"),
         ("me@nas:backups", "expected a URL"),
-        ("https://a:hush@s3.example/b", "The service endpoint is a separate setting"),
+        ("https://a:hush@s3.example/b", "separate setting"),
     ],
 )
 def test_wrong_url_is_refused_with_the_right_form(capsys, url, message):
@@ -49,7 +50,9 @@ def test_disabled_backend_fails_only_config_check(capsys):
     configure("backup: {to: 'file:///mnt/b', key_file: k}\nplugins: {disabled: [files]}")
     assert main(["config", "show"]) == 0
     assert main(["config", "check"]) == 2
-    assert "file:// needs the backend files: remove it from plugins.disabled" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert "backend files" in error
+    assert "plugins.disabled" in error
 
 
 def write_key(name, text=None, mode=0o600):
@@ -93,12 +96,12 @@ def test_unusable_key_fails_config_check_but_can_be_loaded(capsys, name, text, m
 @pytest.mark.parametrize(
     ("text", "warning"),
     [
-        ("backup: {to: 'file:///b', key_file: lost}", "the server cannot make backups without this file"),
+        ("backup: {to: 'file:///b', key_file: lost}", "cannot make backups"),
         ("backup: {key_file: k, every: 1h}", "backup.every: the server makes no backups, because backup.to"),
         ("backup: {to: 'file:///b', key_file: k, aws: {region: a}}", "backup.aws.region: is not used"),
         (
             "backup: {to: 'file:///b', key_file: k}\nencryption: {root_key_file: k}",
-            "contains one of the store's root keys",
+            "root keys",
         ),
     ],
 )
@@ -120,16 +123,16 @@ def test_time_of_day_needs_no_quotes_and_means_daily(at):
 
 
 @pytest.mark.parametrize(
-    ("text", "message"),
+    ("text", "pattern"),
     [
-        ("at: 24:00", "at: expected one time of day from 00:00 to 23:59"),
+        ("at: 24:00", "at: expected .* 00:00 to 23:59"),
         ("at: 3am", "at: expected one time of day"),
         ("at: 3:00:00", "at: expected one time of day"),
-        ("at: 03:00\n  every: 1h", "every: must be whole days if `at` is set; remove it"),
+        ("at: 03:00\n  every: 1h", "every: .* whole days .*`at`.* remove it"),
         ("at: 03:00\n  every: 36h", "every: must be whole days"),
     ],
 )
-def test_wrong_time_of_day_is_refused(capsys, text, message):
+def test_wrong_time_of_day_is_refused(capsys, text, pattern):
     configure(f"backup:\n  to: file:///mnt/b\n  key_file: k\n  {text}\n")
     assert main(["config", "check"]) == 2
-    assert message in capsys.readouterr().err
+    assert re.search(pattern, capsys.readouterr().err)

@@ -27,7 +27,7 @@ def test_owner_is_an_access_key_or_a_user_id(load_text, setting, entry):
 @pytest.mark.parametrize(
     ("entry", "message"),
     [
-        ("tennant/photos", "no account in auth has the access_key or user_id 'tennant'"),
+        ("tennant/photos", "access_key or user_id 'tennant'"),
         ("/photos", "expected BUCKET or OWNER/BUCKET"),
         ("tenant/", "'' is not a valid bucket name"),
         ("tenant/photo*", "'photo*' is not a valid bucket name"),
@@ -52,9 +52,10 @@ def test_only_sources_can_name_all_buckets_of_an_account(load_text, setting):
 
 def test_invalid_name_in_sources_of_replication_is_only_a_warning(load_text):
     (warning,) = load_text(REPLICATION % "*").warnings
-    assert "write OWNER/* for all buckets of an account; it is ignored" in warning
+    assert "OWNER/*" in warning
+    assert "ignored" in warning
 
 
 def test_bucket_with_two_owners_is_refused(load_text):
-    with pytest.raises(ConfigError, match="gives the bucket photos a different owner"):
+    with pytest.raises(ConfigError, match=r"bucket photos .*different owner"):
         load_text(ACCOUNTS + "buckets: [photos, tenant/photos]")

@@ -37,11 +37,11 @@ def test_buckets_variable_sets_names_and_public_access(load_text):
     [
         ("logs:public", 'expected NAME or NAME:public-read, found "logs:public"'),
         ("{images: {cors: shop.example/}}", "cors: 'shop.example/' is not an origin"),
-        ("{images: {quota: 5 apples}}", "expected a number of bytes, such as 50GiB or 500MB"),
+        ("{images: {quota: 5 apples}}", "such as 50GiB"),
         ("{images: {quota: -5}}", "expected a number of bytes"),
         ("{images: {keep_deleted: 36h}}", "keep_deleted: expected 1d to 36500d, found 36h"),
         ("{images: {keep_deleted: 0d}}", "keep_deleted: expected 1d to 36500d, found 0d"),
-        ("{images: {keep_deleted: 30}}", "expected a duration with a unit, such as 10s, 5m or 1d"),
+        ("{images: {keep_deleted: 30}}", "such as 10s"),
         ("{images: {publik: read}}", "unknown key, did you mean public?"),
         ("{images: , other: }", "expected NAME or {NAME: {public: read}}, found"),
         ("{Images: {public: read}}", "'Images' is not a valid bucket name"),

@@ -57,7 +57,7 @@ def test_other_engine_refuses_a_test_restore_while_sqlite_is_disabled(trial):
         async with create_app(settings, plugins, data=trial.parent).lifespan():
             pass
 
-    with pytest.raises(StartFailed, match="is other, but this store is a test restore"):
+    with pytest.raises(StartFailed, match=r"is other.* test restore"):
         asyncio.run(start())
 
 

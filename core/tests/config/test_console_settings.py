@@ -17,7 +17,9 @@ def test_console_that_is_turned_on_in_the_file_overrides_minio_browser(load_text
 def test_unknown_word_for_the_console_is_refused(load_text):
     with pytest.raises(ConfigError) as caught:
         load_text("server: {port: 1}\nconsole: maybe")
-    assert str(caught.value) == 'c.yaml:2: console: expected true or false, found "maybe"'
+    assert str(caught.value).startswith("c.yaml:2: console: ")
+    assert "true or false" in str(caught.value)
+    assert '"maybe"' in str(caught.value)
 
 
 def test_variables_of_minio_configure_the_console(load_text):

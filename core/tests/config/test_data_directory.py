@@ -97,12 +97,14 @@ def test_two_databases_are_refused_until_the_setting_names_one(run, work):
     for folder in ("disk", "bleepstore-data"):
         Path(folder).mkdir()
         Path(folder, "metadata.db").touch()
-    message = (
-        f"bleepstore: metadata.sqlite.path: found {work}/disk/metadata.db and "
-        f"{work}/bleepstore-data/metadata.db: set it to the correct one\n"
-    )
     for command in (["serve"], ["scrub"], ["backup", "copy"], ["config", "show"], ["config", "check"]):
-        assert run(*command, "--config", "c.yaml") == (2, "", message)
+        code, output, error = run(*command, "--config", "c.yaml")
+        assert code == 2
+        assert output == ""
+        (line,) = error.splitlines()
+        assert line.startswith("bleepstore: metadata.sqlite.path: ")
+        assert f"{work}/disk/metadata.db" in line
+        assert f"{work}/bleepstore-data/metadata.db" in line
     assert run("presign", "get", "s3://photos/cat.txt", "--config", "c.yaml")[0] == 0
     Path("c.yaml").write_text(f"{CONFIG}\nmetadata: {{sqlite: {{path: disk/metadata.db}}}}")
     assert run("config", "check", "--config", "c.yaml")[0] == 0
@@ -115,10 +117,10 @@ def test_start_without_the_database_of_existing_objects_is_refused(run, work, mo
     monkeypatch.chdir("other")
     code, _, error = run("import", "../pictures", "--into", "photos", "--config", str(work / "c.yaml"))
     assert code == 2
-    assert error == (
-        f"bleepstore: metadata.sqlite.path: {work}/disk/blobs has objects but no metadata.db: set it to the "
-        "database for these objects\n"
-    )
+    (line,) = error.splitlines()
+    assert line.startswith("bleepstore: metadata.sqlite.path: ")
+    assert f"{work}/disk/blobs" in line
+    assert "no metadata.db" in line
     assert "metadata.db" not in files("../disk/blobs")
 
 

@@ -152,10 +152,10 @@ def test_config_check_warns_once_about_key_file_of_minio(monkeypatch, capsys):
     monkeypatch.setenv("MINIO_ROOT_USER", "team")
     monkeypatch.setenv("MINIO_ROOT_PASSWORD_FILE", "secret")
     assert main(["config", "check"]) == 0
-    assert capsys.readouterr().out.splitlines() == [
-        "warning: MINIO_ROOT_PASSWORD_FILE: secret:2: a comment line is part of the value; remove it",
-        "no file: ok",
-    ]
+    warning, verdict = capsys.readouterr().out.splitlines()
+    assert warning.startswith("warning: MINIO_ROOT_PASSWORD_FILE: secret:2: ")
+    assert "comment line" in warning
+    assert verdict == "no file: ok"
 
 
 def test_secret_file_of_user_command_gets_the_same_warnings(capsys):

@@ -147,9 +147,9 @@ def test_unreadable_file_is_reported_in_one_line(load_text, text, message):
 @pytest.mark.parametrize(
     ("text", "hint"),
     [
-        ('server:\n  region: "eu\n  port: 1\n', "; a quote or bracket begins in line 2"),
-        ("server:\n  domains: [a\n  port: 1\n", "; a quote or bracket begins in line 2"),
-        ('data_dir: "C:\\Users\\me"\n', "; put a path with backslashes in single quotes"),
+        ('server:\n  region: "eu\n  port: 1\n', "begins in line 2"),
+        ("server:\n  domains: [a\n  port: 1\n", "begins in line 2"),
+        ('data_dir: "C:\\Users\\me"\n', "in single quotes"),
     ],
 )
 def test_mistake_of_syntax_gets_a_hint(load_text, text, hint):

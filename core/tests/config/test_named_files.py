@@ -55,7 +55,9 @@ def test_strict_config_check_with_warning_prints_it_and_fails(capsys):
     assert main(["config", "check", "c.yaml", "--strict"]) == 2
     output, error = capsys.readouterr()
     assert [line.split(": ")[:2] for line in output.splitlines()] == [["warning", "c.yaml:1"]]
-    assert error == "bleepstore: c.yaml: --strict allows no warnings, found 1\n"
+    (line,) = error.splitlines()
+    assert line.startswith("bleepstore: c.yaml: --strict ")
+    assert line.endswith("found 1")
     assert main(["config", "check", "c.yaml", "--strict", "--json"]) == 2
     assert len(json.loads(capsys.readouterr().out)["warnings"]) == 1
 

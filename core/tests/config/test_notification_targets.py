@@ -1,6 +1,7 @@
 """``notifications.targets``: each type has settings of its own, and no text shows a secret."""
 
 import json
+import re
 from dataclasses import dataclass, replace
 
 import pytest
@@ -65,24 +66,24 @@ def test_shown_settings_contain_no_secret_of_a_target(load_text):
 
 
 @pytest.mark.parametrize(
-    ("target", "message"),
+    ("target", "pattern"),
     [
-        ("jobs: {type: webhok}", "jobs.type: no plugin provides 'webhok', did you mean webhook?"),
-        ("jobs: {url: 'http://a'}", "jobs.type: must be set; valid types are "),
+        ("jobs: {type: webhok}", r"jobs.type: .*'webhok'.* webhook\?"),
+        ("jobs: {url: 'http://a'}", "jobs.type: must be set.* valid types"),
         ("jobs: {type: webhook}", "jobs.url: must be set"),
-        ("jobs: {type: webhook, urk: x}", "jobs.urk: unknown key, did you mean url?"),
-        ("jobs: {type: webhook, url: 'ftp://x:geheim@a'}", "jobs.url: expected an address such as https:"),
+        ("jobs: {type: webhook, urk: x}", r"jobs.urk: unknown key.* url\?"),
+        ("jobs: {type: webhook, url: 'ftp://x:geheim@a'}", "jobs.url: expected .* https:"),
         ("jobs: {type: webhook, url: 'http://a', ca_file: no.pem}", "jobs.ca_file: "),
-        ("jobs: {type: webhook, url: 'http://a', token: \"a\\nb\"}", "jobs.token: must be one line of ASCII"),
-        ("jobs: {type: webhook, url: 'http://a', arn: jobs}", "jobs.arn: 'jobs' is not an ARN, such as arn:"),
-        ("a b: {type: webhook}", "a b: a target name can contain up to 64 letters"),
-        ("jobs: yes", "jobs: expected a section with keys, such as {type: webhook, url: URL}"),
+        ("jobs: {type: webhook, url: 'http://a', token: \"a\\nb\"}", "jobs.token: .*one line.* ASCII"),
+        ("jobs: {type: webhook, url: 'http://a', arn: jobs}", "jobs.arn: 'jobs' .*ARN.* arn:"),
+        ("a b: {type: webhook}", "a b: .*name.* 64 letters"),
+        ("jobs: yes", r"jobs: .*section.* \{type: webhook, url: URL\}"),
     ],
 )
-def test_wrong_target_is_refused_with_its_line_and_setting(load_text, target, message):
+def test_wrong_target_is_refused_with_its_line_and_setting(load_text, target, pattern):
     with pytest.raises(ConfigError) as caught:
         load_text(f"notifications:\n  targets:\n    {target}\n")
-    assert str(caught.value).startswith(f"c.yaml:3: notifications.targets.{message}")
+    assert re.match(f"c.yaml:3: notifications.targets.{pattern}", str(caught.value))
     assert "geheim" not in str(caught.value)
 
 

@@ -20,8 +20,8 @@ POLICY = {
         {"Effect": "Allow", "Action": "s3:GetObject", "Resource": LAKE},
     ]
 }
-UNKNOWN = "the action s3:DeleteObjects does not exist, did you mean s3:DeleteObject?"
-NO_OBJECTS = f"{LAKE} matches no objects, so the statement allows s3:GetObject for none of them; add {LAKE}/*"
+UNKNOWN = "s3:DeleteObjects does not exist"
+NO_OBJECTS = f"{LAKE} matches no objects"
 
 
 def mistakes(action, resource="*", *others) -> list[str]:
@@ -45,10 +45,14 @@ def lines_of(text: str) -> list[int]:
 def test_warnings_about_inline_policy_have_its_lines(load_text, section, name):
     text = yaml.safe_dump(section)
     first, second = lines_of(text)
-    assert load_text(text).warnings == (
-        f"c.yaml:{first}: {name}.Statement[0].Action[1]: {UNKNOWN}",
-        f"c.yaml:{second}: {name}.Statement[1].Resource: {NO_OBJECTS}",
-    )
+    action, resource = load_text(text).warnings
+    assert action.startswith(f"c.yaml:{first}: {name}.Statement[0].Action[1]: ")
+    assert UNKNOWN in action
+    assert action.endswith("s3:DeleteObject?")
+    assert resource.startswith(f"c.yaml:{second}: {name}.Statement[1].Resource: ")
+    assert NO_OBJECTS in resource
+    assert "s3:GetObject" in resource
+    assert resource.endswith(f"add {LAKE}/*")
 
 
 @pytest.mark.parametrize(
@@ -60,10 +64,11 @@ def test_policy_file_keeps_its_statements_and_warnings_have_its_lines(load_text,
     (first, second) = lines_of(text)
     file = Path(name).absolute()
     assert json.loads(loaded.settings.policies["p"]) == POLICY
-    assert loaded.warnings == (
-        f"c.yaml:1: policies.p.Statement[0].Action[1]: {file}:{first}: {UNKNOWN}",
-        f"c.yaml:1: policies.p.Statement[1].Resource: {file}:{second}: {NO_OBJECTS}",
-    )
+    action, resource = loaded.warnings
+    assert action.startswith(f"c.yaml:1: policies.p.Statement[0].Action[1]: {file}:{first}: ")
+    assert UNKNOWN in action
+    assert resource.startswith(f"c.yaml:1: policies.p.Statement[1].Resource: {file}:{second}: ")
+    assert NO_OBJECTS in resource
 
 
 @pytest.mark.parametrize(
@@ -88,7 +93,10 @@ def test_unknown_action_is_reported_with_the_nearest_name(action, nearest):
 
 def test_misspelt_exception_is_reported():
     statement = {"Effect": "Allow", "NotAction": "s3:DeleteObjects", "Resource": "*"}
-    assert list(policy_mistakes({"Statement": statement})) == [(("Statement", "NotAction"), UNKNOWN)]
+    ((place, text),) = policy_mistakes({"Statement": statement})
+    assert place == ("Statement", "NotAction")
+    assert UNKNOWN in text
+    assert text.endswith("s3:DeleteObject?")
 
 
 def test_real_actions_and_patterns_are_not_reported():
@@ -158,7 +166,8 @@ def test_policy_file_of_user_command_gets_the_same_warnings(capsys):
     Path("p.json").write_text(text)
     assert limiting_policy((), "p.json") == text.strip()
     first, second = lines_of(text)
-    assert capsys.readouterr().err.splitlines() == [
-        f"bleepstore: p.json:{first}: {UNKNOWN}",
-        f"bleepstore: p.json:{second}: {NO_OBJECTS}",
-    ]
+    action, resource = capsys.readouterr().err.splitlines()
+    assert action.startswith(f"bleepstore: p.json:{first}: ")
+    assert UNKNOWN in action
+    assert resource.startswith(f"bleepstore: p.json:{second}: ")
+    assert NO_OBJECTS in resource

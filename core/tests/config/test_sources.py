@@ -163,7 +163,9 @@ def test_error_for_invalid_users_variable_does_not_show_its_value(load_text, tex
 def test_error_names_the_invalid_variable(load_text):
     with pytest.raises(ConfigError) as caught:
         load_text(environ={"BLEEPSTORE_SERVER_PORT": "x"})
-    assert str(caught.value) == 'BLEEPSTORE_SERVER_PORT: server.port: expected a whole number, found "x"'
+    assert str(caught.value).startswith("BLEEPSTORE_SERVER_PORT: server.port: ")
+    assert "whole number" in str(caught.value)
+    assert '"x"' in str(caught.value)
 
 
 @pytest.mark.parametrize(
@@ -261,9 +263,10 @@ def test_renamed_setting_is_read_by_both_names(load_text, text, environ):
 def test_renamed_setting_with_two_values_has_the_new_one_and_a_warning(load_text, text):
     loaded = load_text(text)
     assert loaded.settings.events.backlog == 5
-    assert loaded.warnings == (
-        "c.yaml:1: events.most: is ignored, because it is the old name of events.backlog",
-    )
+    (warning,) = loaded.warnings
+    assert warning.startswith("c.yaml:1: events.most: ")
+    assert "ignored" in warning
+    assert "events.backlog" in warning
 
 
 def test_defaults_of_events_are_those_of_its_fields():

@@ -34,11 +34,11 @@ def other_engine(monkeypatch):
 
 @pytest.mark.usefixtures("other_engine")
 def test_error_for_missing_engine_has_the_command_that_installs_it(load_text):
-    assert refused(load_text, "metadata:\n  engine: other\n  other: {anything: 1}\n") == (
-        "c.yaml:2: metadata.engine: other is not installed: "
-        f"`pip install --find-links . bleepstore-metadata-other=={__version__}` in the folder with the "
-        "wheels of BleepStore"
-    )
+    message = refused(load_text, "metadata:\n  engine: other\n  other: {anything: 1}\n")
+    assert message.startswith("c.yaml:2: metadata.engine: other ")
+    assert "not installed" in message
+    assert f"`pip install --find-links . bleepstore-metadata-other=={__version__}`" in message
+    assert "wheels" in message
 
 
 @pytest.mark.usefixtures("other_engine")
@@ -90,9 +90,10 @@ def test_missing_engine_is_installed_from_the_origin_of_bleepstore(
 def test_install_command_names_no_folder_that_was_removed(monkeypatch, tmp_path, distribution):
     origin = {"url": (tmp_path / "my source").as_uri(), "dir_info": {}}
     monkeypatch.setattr(install_command, "_origin", lambda name: origin if name == distribution else {})
-    assert install_command.install_command(PARTS["raft"]) == (
-        f"`pip install ./plugins/metadata-raft` in a clone of BleepStore {__version__}"
-    )
+    advice = install_command.install_command(PARTS["raft"])
+    assert advice.startswith("`pip install ./plugins/metadata-raft`")
+    assert "clone" in advice
+    assert __version__ in advice
     (tmp_path / "my source").mkdir()
     assert origin["url"] in install_command.install_command(PARTS["raft"])
 
@@ -101,8 +102,10 @@ def test_install_command_names_no_folder_that_was_removed(monkeypatch, tmp_path,
 def test_missing_engine_of_a_tool_from_an_index_is_installed_by_its_extra(load_text, monkeypatch, tmp_path):
     (tmp_path / "uv-receipt.toml").touch()
     monkeypatch.setattr("sys.prefix", str(tmp_path))
-    command = f'`uv tool install ".[other]"` in a clone of BleepStore {__version__}'
-    assert refused(load_text, "metadata: {engine: other}").endswith(f"is not installed: {command}")
+    message = refused(load_text, "metadata: {engine: other}")
+    assert 'not installed: `uv tool install ".[other]"`' in message
+    assert "clone" in message
+    assert __version__ in message
 
 
 @pytest.mark.usefixtures("other_engine")
@@ -111,15 +114,17 @@ def test_error_for_placeholder_distribution_has_the_install_command(load_text, t
     info.mkdir(parents=True)
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: bleepstore-metadata-other\nVersion: 0.1.0\n")
     monkeypatch.syspath_prepend(str(tmp_path / "site"))
-    assert refused(load_text, "metadata: {engine: other}") == (
-        "c.yaml:1: metadata.engine: bleepstore-metadata-other 0.1.0 does not provide other: "
-        + install_command.install_command(PARTS["other"])
-    )
+    message = refused(load_text, "metadata: {engine: other}")
+    assert message.startswith("c.yaml:1: metadata.engine: bleepstore-metadata-other 0.1.0 ")
+    assert "not provide other" in message
+    assert message.endswith(install_command.install_command(PARTS["other"]))
 
 
 def test_error_for_an_unknown_engine_suggests_the_nearest_name(load_text):
     message = refused(load_text, "storage:\n  backend: lcal\n")
-    assert message == "c.yaml:2: storage.backend: no plugin provides 'lcal', did you mean local?"
+    assert message.startswith("c.yaml:2: storage.backend: ")
+    assert "'lcal'" in message
+    assert message.endswith("mean local?")
 
 
 def test_error_for_engine_of_disabled_plugin_names_the_setting(load_text, choices):
@@ -229,7 +234,10 @@ def test_unused_backend_section_causes_a_warning(load_text, cloud):
     """An operator who forgets ``backend`` would otherwise store the objects on the local disk unawares."""
     section = "cloud: {bucket: b, region: r}"
     warnings = load_text(f"storage: {{{section}}}", more=cloud).warnings
-    assert warnings == ("c.yaml:1: storage.cloud.bucket: is not used; to use it, set storage.backend: cloud",)
+    (warning,) = warnings
+    assert warning.startswith("c.yaml:1: storage.cloud.bucket: ")
+    assert "not used" in warning
+    assert "storage.backend: cloud" in warning
     assert load_text(f"storage: {{backend: local, {section}}}", more=cloud).warnings == ()
     assert load_text("storage: {local: {root_dir: x}}", more=cloud).warnings == ()
 

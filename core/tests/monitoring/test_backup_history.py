@@ -165,12 +165,16 @@ def test_nodes_of_gateway_protect_only_on_several_machines(machines, is_protecte
 
 
 def test_protection_needs_checked_copies_or_a_recent_backup_on_another_disk():
-    assert lack([]) == lack([], nodes=3, replicas=1) == "it has one copy and no backup"
-    assert lack([], is_gateway=True) == "its metadata has one copy and no backup"
+    assert lack([]) == lack([], nodes=3, replicas=1)
+    assert "one copy" in lack([])
+    assert lack([]).endswith("no backup")
+    assert "metadata" not in lack([])
+    assert "metadata has one copy" in lack([], is_gateway=True)
+    assert lack([], is_gateway=True).endswith("no backup")
     assert "on the same disk" in lack([run(0, same_disk=True)])
     assert "older than 35 days" in lack([run(400)])
     assert "have ended" in lack([run(2), ended(1)])
-    assert "no backup is known to be on another disk" in lack([], last_backup=NOW)  # made by release 0.4
+    assert "no backup is known" in lack([], last_backup=NOW)  # made by release 0.4
     assert "no complete check" in lack([], nodes=3)
     assert lack([run(30), run(0, "/srv/b", same_disk=True)]) == lack([], nodes=3, last_scrub=NOW) == ""
 

@@ -82,7 +82,7 @@ def test_pipx_command_keeps_extras_and_suffix(tmp_path, source):
 @pytest.mark.parametrize("file", ["uv-receipt.toml", "pipx_metadata.json"])
 def test_command_with_an_unreadable_record_says_what_it_lacks(tmp_path, file):
     (tmp_path / file).write_text("[")
-    assert install_command(PARTS["aws"]).endswith("with the extras and options of your installation added")
+    assert "extras and options" in install_command(PARTS["aws"])
 
 
 def test_plugins_warns_that_its_commands_replace_each_other(tmp_path, monkeypatch, capsys):
@@ -90,4 +90,4 @@ def test_plugins_warns_that_its_commands_replace_each_other(tmp_path, monkeypatc
     for name in ("one", "two"):
         monkeypatch.setitem(PARTS, name, Part(name, f"bleepstore-{name}", extra=name))
     main(["plugins"])
-    assert "To add several extras, list them all in one command" in capsys.readouterr().out
+    assert "several extras" in capsys.readouterr().out

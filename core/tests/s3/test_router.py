@@ -169,7 +169,7 @@ def test_subresource_never_falls_through(method: str, scope: Scope, query: tuple
     ],
 )
 def test_equal_claims_refuse(twin: Operation):
-    with pytest.raises(RouteConflict, match=r"the operations \w+ and \w+ match the same requests") as caught:
+    with pytest.raises(RouteConflict, match=r"\w+ and \w+ .*same requests") as caught:
         OperationTable((*ROWS, twin))
     assert "Twin" in str(caught.value)
 

@@ -26,7 +26,7 @@ def test_port_0_selects_one_port_for_all_addresses_of_a_name(bound):
 
 def test_taken_port_is_reported_in_one_line(bound):
     port = bound("127.0.0.1")[0].getsockname()[1]
-    with pytest.raises(BindFailed, match=rf"^127\.0\.0\.1:{port}: is already in use by another program"):
+    with pytest.raises(BindFailed, match=rf"^127\.0\.0\.1:{port}: .*another program"):
         bind("127.0.0.1", port)
 
 

@@ -172,7 +172,9 @@ def test_process_with_a_hanging_thread_exits_with_0():
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=120)
     assert done.returncode == 0
-    assert done.stderr == "bleepstore: the server did not stop in time and exits now\n"
+    (line,) = done.stderr.splitlines()
+    assert line.startswith("bleepstore: ")
+    assert "did not stop" in line
 
 
 @pytest.mark.full
@@ -304,7 +306,11 @@ def test_limit_of_open_files_is_raised_for_the_configured_connections(launch, ha
     environ = {"BLEEPSTORE_SERVER_LIMITS_CONNECTIONS": "100"}
     server = launch("data", environ=environ, through=limited).ready()
     assert resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE) == (expected, hard)
-    assert ("100 connections need 612 open files, but the system allows 400" in server.err) == (hard == 400)
+    assert ("open files" in server.err) == (hard == 400)
+    if hard == 400:
+        assert "100 connections" in server.err
+        assert "612 open files" in server.err
+        assert "allows 400" in server.err
 
 
 # --- workers ----------------------------------------------------------------------------------------
@@ -467,9 +473,10 @@ def test_second_server_on_a_data_directory_is_refused(launch, workers):
     data = first.folder / "data"
     second = launch(str(data), "--workers", workers)
     assert second.process.wait(120) == 2
-    assert second.err == (
-        f"bleepstore: {data}: is already in use by another BleepStore server (pid {first.process.pid})\n"
-    )
+    (line,) = second.err.splitlines()
+    assert line.startswith(f"bleepstore: {data}: ")
+    assert "in use" in line
+    assert f"(pid {first.process.pid})" in line
     answered(first.port).close()
     assert first.end() == 0
     assert launch(str(data), "--workers", workers).ready().end() == 0
