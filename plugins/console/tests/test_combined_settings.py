@@ -6,6 +6,7 @@ import re
 
 import boto3
 import pytest
+from bleepstore_console.sections.access_settings import BLOCK_FLAGS
 
 from tests.support.accounts import SECOND
 
@@ -95,7 +96,7 @@ def test_summary_with_block_mentions_acls_for_other_accounts(console, bucket):
 def test_block_with_policy_for_one_network_claims_no_effect_on_it(console, s3, bucket):
     allow(s3, bucket, Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})
     tab = send(console, bucket, "settings/policy", do="block")
-    assert "has no effect for anonymous" not in tab
+    assert BLOCK_FLAGS["RestrictPublicBuckets"] not in tab
     assert "policy stays in effect" in tab
 
 

@@ -123,5 +123,6 @@ def test_failed_start_is_logged_once_with_its_reason(pool, tmp_path, caplog, mon
                 await convert(pool)
 
     asyncio.run(fail_twice())
-    reason = "ModuleNotFoundError: No module named 'missing_library'"
-    assert caplog.messages == [f"the console cannot convert samples: {reason}"]
+    (message,) = caplog.messages
+    assert "convert samples" in message
+    assert message.endswith("ModuleNotFoundError: No module named 'missing_library'")

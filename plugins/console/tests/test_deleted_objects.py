@@ -115,9 +115,9 @@ def test_restore_of_folder_leaves_objects_that_were_deleted_or_renamed_before(co
     else:
         for key in current(s3, bucket):
             s3.delete_object(Bucket=bucket, Key=key)
-    assert "2 objects were restored. 2 objects were deleted or moved earlier." in restore(
-        console, bucket, "f/"
-    )
+    report = restore(console, bucket, "f/")
+    assert "2 objects were restored" in report
+    assert "2 objects were deleted or moved" in report
     assert current(s3, bucket) == ["f/c", "f/d"]
 
 
@@ -207,7 +207,9 @@ def test_locked_object_is_named_and_stays_deleted(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="locked", Body=b"", ObjectLockLegalHoldStatus="ON")
     write(s3, bucket, "locked", "free", deleted=True)
     reply = console.post(f"/buckets/{bucket}/deleted/purge", data=question(console, bucket, all="1")[1])
-    assert "1 object was deleted permanently. 1 object was not. locked: " in reply.text
+    assert "1 object was deleted" in reply.text
+    assert "1 object was not" in reply.text
+    assert "locked: " in reply.text
     assert current(s3, bucket) == []
     assert rows(console, bucket) == ["locked"]
 

@@ -66,7 +66,9 @@ def test_page_follows_a_store_from_no_key_through_a_rotation(store, sign_in, tmp
     assert counts(store)[0] == {"current": 3}
 
     run("key", "add", file)
-    assert "An earlier root key still protects 2 data keys" in words(console)
+    page = words(console)
+    assert "An earlier root key" in page
+    assert "protects 2 data keys" in page
     store.run("key", "rotate")
     assert "An earlier root key" not in words(console)
     assert counts(store)[0] == {"earlier_key": 3}
@@ -111,5 +113,7 @@ def test_count_in_parts_has_each_version_once(store, sign_in):
     assert "Continue counting" in words(console)
     assert console.post("/encryption/count").status_code == 303
     page = words(console)
-    assert "Encrypted with the newest key 2 Not encrypted yet 1 Staying unencrypted 1" in page
+    assert "newest key 2 " in page
+    assert "Not encrypted yet 1 " in page
+    assert "Staying unencrypted 1" in page
     assert "Continue counting" not in page

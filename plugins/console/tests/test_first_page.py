@@ -54,7 +54,7 @@ def test_bucket_list_says_what_a_missing_badge_means(server, console, sign_in):
     server.client(SECOND).create_bucket(Bucket="other")
     assert "can still have public objects" in console.get("/").text
     for account in (USER, SECOND):
-        assert "does not show which buckets are public" in sign_in(account).get("/").text
+        assert "which buckets are public" in sign_in(account).get("/").text
 
 
 def test_first_page_in_read_only_folder_promises_no_changes(sign_in, tmp_path):

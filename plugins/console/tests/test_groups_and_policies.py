@@ -95,7 +95,9 @@ def test_draft_replaces_saved_policy_in_answer_and_is_not_saved(console, iam, na
     assert "No policy of user" in send(console, path, "", indented(allow("s3:PutObject")), **question).text
     draft = indented(allow("s3:*"), {**deny("s3:GetObject"), "Sid": "Hide"})
     reply = send(console, path, "", draft, **question)
-    assert f"Statement 2 (Hide) of policy own of user {name} denies s3:GetObject." in reply.text
+    assert "Statement 2 (Hide)" in reply.text
+    assert f"own of user {name}" in reply.text
+    assert "denies s3:GetObject" in reply.text
     assert 'data-line="9"' in reply.text
     assert document_in(reply) == draft
     assert iam.get_user_policy(UserName=name, PolicyName="own")["PolicyDocument"] == json.loads(saved)

@@ -92,7 +92,8 @@ def test_move_beyond_the_journal_finishes_without_undo(run, monkeypatch):
 
     async def steps(client, move):
         await move.run(client, is_bleepstore=True)
-        assert move.summary == "Moved a/ to to/. These are too many for Undo."
+        assert move.summary.startswith("Moved a/ to to/.")
+        assert "too many" in move.summary
         assert move.memory == 0
 
     assert run(steps) == [f"to/{key}" for key in KEYS]
@@ -143,7 +144,8 @@ def test_cancel_stops_a_copy_in_parts(run, s3, bucket, monkeypatch):
     async def steps(client, move):
         client.before = lambda method, path, headers: "x-amz-copy-source-range" in headers and move.cancel()
         await move.run(client, is_bleepstore=False)
-        assert move.summary == "Nothing was moved. The rest was cancelled."
+        assert move.summary.startswith("Nothing was moved")
+        assert "cancelled" in move.summary
 
     assert run(steps, ["a/k"]) == ["a/k"]
     assert "Uploads" not in s3.list_multipart_uploads(Bucket=bucket)

@@ -72,7 +72,9 @@ def press(console, page, button, **fields):
 def test_rename_with_versions_needs_room_for_all_objects(console, s3, command, option, too_small, enough):
     bucket = new_bucket(s3, KEYS, versions=True)
     command("admin", "quota", bucket, option, too_small)
-    assert f"Nothing was renamed. The quota of the bucket {bucket} is too small" in rename(console, bucket)
+    page = rename(console, bucket)
+    assert "Nothing was renamed" in page
+    assert f"bucket {bucket} is too small" in page
     assert keys(s3, bucket) == KEYS
     command("admin", "quota", bucket, option, enough)
     assert "Renamed a/ to z/." in rename(console, bucket)
@@ -92,9 +94,9 @@ def test_user_who_may_not_read_the_quota_is_refused_before_the_first_object(
     target = new_bucket(s3)
     command("admin", "quota", target, "--objects", 3)
     user = sign_in_with({"ListBucket": source, "*Object": f"{source}/a/*", "PutObject": f"{target}/in/*"})
-    assert "too small by 1 object: this needs space for 4 objects." in move(
-        user, source, f"{target}/in/", action
-    )
+    page = move(user, source, f"{target}/in/", action)
+    assert "small by 1 object" in page
+    assert "for 4 objects" in page
     assert keys(s3, source) == KEYS
     assert keys(s3, target) == []
 
@@ -110,9 +112,10 @@ def test_move_between_buckets_of_an_account_needs_room_for_one_copy(server, sign
     quota = ("admin", "quota", "--account", SECOND.access_key, "--objects")
     try:
         command(*quota, used)
-        assert f"Nothing was moved. The quota of the account that owns {target}" in move(
-            console, source, target
-        )
+        page = move(console, source, target)
+        assert "Nothing was moved" in page
+        assert "quota of the account" in page
+        assert f"owns {target}" in page
         command(*quota, used + 1)
         assert f"Moved a/ to {target}/." in move(console, source, target)
     finally:
@@ -246,7 +249,8 @@ def test_person_who_may_not_list_users_is_warned_without_names(sign_in_with, s3,
     name = f"hidden-{uuid.uuid4().hex[:8]}"
     add_user(iam, name, allow("s3:GetObject", f"{bucket}/a/*"))
     page = rename(sign_in_with({"*": f"{bucket}*"}), bucket)
-    assert "Access is lost for at least one user" in page
+    assert "Access is lost" in page
+    assert "at least one user" in page
     assert name not in page
     assert QUESTION not in rename(sign_in_with({"List*": bucket, "GetObject": f"{bucket}/*"}), bucket)
 

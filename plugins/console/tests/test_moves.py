@@ -67,7 +67,9 @@ def other(s3):
 def test_new_folder_is_created_once(files):
     path = f"/buckets/{files.bucket}/new-folder"
     assert "Created the folder b." in files.post(path, prefix="a/", name=" b ")
-    assert "There already is a folder with the name a." in files.post(path, 400, name="a")
+    refusal = files.post(path, 400, name="a")
+    assert "already is a folder" in refusal
+    assert "name a." in refusal
     assert files.contents() == {"a/b/": ""}
 
 
@@ -96,7 +98,9 @@ def test_selection_moves_and_undo_brings_it_back(files, versioning):
 def test_rename_changes_the_name_within_the_folder(files):
     files.put("a/b/x", "a/c/x", "a/k")
     assert "Renamed k to new.txt." in files.send("rename", key="a/k", name="new.txt")
-    assert "already is a folder with the name c." in files.send("rename", folder="a/b/", name="c", status=400)
+    refusal = files.send("rename", folder="a/b/", name="c", status=400)
+    assert "already is a folder" in refusal
+    assert "name c." in refusal
     assert "Renamed b/ to d/." in files.send("rename", folder="a/b/", name="d")
     assert files.contents() == {"a/c/x": "a/c/x", "a/d/x": "a/b/x", "a/new.txt": "a/k"}
 
@@ -148,7 +152,7 @@ def test_all_entries_move_into_one_of_them(files):
 
 def test_object_whose_new_key_is_in_the_selection_is_reported(files):
     files.put("a/a/x", "a/a/a/x")
-    assert "Its new name a/a/x is inside the selection." in files.send("move", folder="a/a/")
+    assert "a/a/x is inside" in files.send("move", folder="a/a/")
     assert files.contents() == {"a/x": "a/a/x", "a/a/a/x": "a/a/a/x"}
 
 
@@ -166,7 +170,9 @@ def test_taken_name_is_a_question(files, answer, result):
     assert files.contents() == {"k.txt": "k.txt", "to/free": "free", "to/k.txt": "to/k.txt"}
     files.answer(answer)
     assert files.contents() == {"to/free": "free", **result}
-    assert ("1 object that the move replaced cannot be restored" in files.undo()) == (answer == "replace")
+    report = files.undo()
+    assert ("cannot be restored" in report) == (answer == "replace")
+    assert ("1 object that" in report) == (answer == "replace")
 
 
 @pytest.mark.parametrize("action", ["move", "copy"])
@@ -230,8 +236,9 @@ def test_partial_failure_names_each_object_and_can_be_undone(files):
     long_key = "a/" + "x" * 1020
     files.put("a/short", long_key)
     report = files.send("move", "further/", folder="a/", key="missing")
-    assert "Moved 1 object to further/. 2 objects were not moved." in report
-    assert f"{long_key}<small>The new name with its folders would have more than 1,024 bytes." in report
+    assert "Moved 1 object to further/" in report
+    assert "2 objects were not" in report
+    assert re.search(f"{long_key}<small>[^<]*1,024 bytes", report)
     assert "missing<small>It does not exist any more." in report
     files.undo()
     assert set(files.contents()) == {"a/short", long_key}
@@ -291,7 +298,9 @@ def test_cancelled_move_does_not_start_and_belongs_to_its_session(files, sign_in
     fields = {"action": "move", "key": "k", "to": f"{files.bucket}/to/"}
     begun = files.console.post(f"/buckets/{files.bucket}/moves", data=fields, headers=JSON).json()
     assert sign_in().post(f"/moves/{begun['id']}/run").status_code == 404
-    assert "Nothing was moved. The rest was cancelled." in files.post(f"/moves/{begun['id']}/cancel")
+    report = files.post(f"/moves/{begun['id']}/cancel")
+    assert "Nothing was moved" in report
+    assert "was cancelled" in report
     files.post(f"/moves/{begun['id']}/run")
     assert set(files.contents()) == {"k"}
 

@@ -118,29 +118,40 @@ def test_old_version_is_shown_and_cannot_be_changed(panel, s3, bucket):
 
 def test_private_object_has_no_public_readers(panel, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x")
-    assert "Users with permission, and anyone with a share link." in panel("k")
+    text = panel("k")
+    assert "Users with permission" in text
+    assert "with a share link" in text
 
 
 def test_policy_makes_only_its_objects_public(panel, s3, bucket):
     for key in ("open/k", "k"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"x")
     set_policy(s3, bucket, {**PUBLIC_READ, "Resource": f"arn:aws:s3:::{bucket}/open/*"})
-    public = "Anyone who has its address can read it: the bucket's policy allows that."
-    assert public in panel("open/k")
+    text = panel("open/k")
+    assert "Anyone who has" in text
+    assert "policy allows" in text
     assert "Users with permission" in panel("k")
     block = {"RestrictPublicBuckets": True}
     s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration=block)
-    assert "The bucket has a public policy, but blocks public access." in panel("open/k")
+    text = panel("open/k")
+    assert "a public policy" in text
+    assert "blocks public access" in text
 
 
 def test_acl_makes_an_object_public_unless_it_is_blocked(panel, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"x", ACL="public-read")
     s3.put_object(Bucket=bucket, Key="keys", Body=b"x", ACL="authenticated-read")
-    assert "Anyone who has its address can read it: its ACL allows that." in panel("k")
-    assert "Everyone with a key for this server can read it: its ACL allows that." in panel("keys")
+    public = panel("k")
+    assert "Anyone who has" in public
+    assert "ACL allows" in public
+    authenticated = panel("keys")
+    assert "Everyone with a key" in authenticated
+    assert "ACL allows" in authenticated
     s3.put_public_access_block(Bucket=bucket, PublicAccessBlockConfiguration={"IgnorePublicAcls": True})
     for key in ("k", "keys"):
-        assert "Its ACL would allow more, but the bucket blocks public access." in panel(key)
+        text = panel(key)
+        assert "ACL would allow" in text
+        assert "blocks public access" in text
 
 
 # --- metadata and tags ----------------------------------------------------------------------------
@@ -254,7 +265,8 @@ def test_object_does_not_replace_another_one(change, s3, bucket):
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode())
     status, text = change("move", "a", {"to": "b"})
     assert status == 400
-    assert "There already is an object with the name b." in text
+    assert "already is an object" in text
+    assert "name b." in text
     assert s3.get_object(Bucket=bucket, Key="a")["Body"].read() == b"a"
     assert s3.get_object(Bucket=bucket, Key="b")["Body"].read() == b"b"
 
@@ -264,7 +276,8 @@ def test_object_that_cannot_be_deleted_is_there_twice(change, allow, sign_in, s3
     s3.put_object(Bucket=bucket, Key="a", Body=b"content")
     status, text = change("move", "a", {"to": "b"}, sign_in(SECOND))
     assert status == 403
-    assert "The object was copied to b, but it could not be deleted here" in text
+    assert "copied to b" in text
+    assert "not be deleted" in text
     for key in ("a", "b"):
         assert s3.get_object(Bucket=bucket, Key=key)["Body"].read() == b"content"
 

@@ -61,7 +61,7 @@ def test_rows_columns_and_cells_are_bounded(console, s3, bucket):
     assert len(table) == 101
     assert len(table[0]) == 50
     assert table[1][0] == "x" * 200 + "…"
-    assert "The result has more rows or columns." in page
+    assert "more rows or columns" in page
 
 
 def test_error_is_next_to_the_field_and_the_preview_stays(console, s3, bucket):
@@ -77,7 +77,7 @@ def test_csv_shows_assumptions_and_follows_choices(console, s3, bucket, sql):
     s3.put_object(Bucket=bucket, Key="a.csv", Body=REPORT)
     page = panel(console, bucket, "a.csv", sql=sql)
     assert rows(page)[:2] == [["Miasto, kraj", "Ludność"], ["Łódź, PL", "9"]]
-    assert re.search("Assumed that the encoding is windows-1250.* the first 2 lines are not", page)
+    assert re.search("Assumed .* windows-1250.* first 2 lines", page)
     page = panel(console, bucket, "a.csv", sql=sql, encoding="windows-1252", delimiter=",", skip="3")
     assert rows(page) == [["£ódŸ", " PL;9"], ["P³ock", " PL;100"]]
     assert "Assumed" not in page

@@ -112,8 +112,8 @@ def test_gateway_offers_nothing_that_needs_versions(tmp_path, sign_in):
             assert "photos/snapshots" not in client.get("/buckets/photos").text
             assert "does not take snapshots" in client.get("/buckets/photos/snapshots").text
             form = client.get("/jobs/new?path=photos", follow_redirects=True).text
-            assert "Add tags" in form
-            assert "Change the encryption key" not in form
+            assert 'value="add-tags"' in form
+            assert 'value="encrypt"' not in form
 
 
 def test_upload_to_gateway_compares_parts_and_objects_by_content(tmp_path, sign_in):

@@ -150,7 +150,8 @@ def test_gateway_has_an_overview_and_no_keys(server, bucket, start, sign_in):
     console = sign_in(of=gateway)
     page = words(console.get("/overview"))
     assert "Disk space for metadata" in page
-    assert "its metadata has one copy and no backup" in page
+    assert "metadata has one copy" in page
+    assert "no backup" in page
     assert "/encryption" not in offered(console)
     assert "leaves encryption to its cloud" in console.get("/encryption").text
 

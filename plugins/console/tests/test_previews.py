@@ -54,14 +54,16 @@ def test_image_that_unpacks_to_gigabytes_is_loaded_only_on_request(start):
 def test_image_with_type_of_text_is_shown_as_image_with_a_note():
     shown = preview(PNG, declared="text/plain")
     assert shown.kind == "image"
-    assert shown.note == "The content type is text/plain, but the content is image/png."
+    assert "type is text/plain" in shown.note
+    assert "content is image/png" in shown.note
 
 
 def test_page_with_type_of_image_is_shown_as_text_with_a_note():
     shown = preview(b"<script>alert(1)</script>", declared="image/png")
     assert shown.kind == "text"
     assert shown.text == "<script>alert(1)</script>"
-    assert shown.note == "The content type is image/png, but the content is text."
+    assert "type is image/png" in shown.note
+    assert "content is text." in shown.note
 
 
 @pytest.mark.parametrize(

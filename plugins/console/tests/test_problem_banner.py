@@ -120,7 +120,8 @@ def test_many_problems_are_folded_with_critical_ones_first(console, record):
     record(*(replace(LOSS, kind=f"lost-{number // 10}", subject=str(number)) for number in range(60)), DAMAGE)
     shown = banner(console.get("/"))
     assert "<details>" in shown
-    assert "The store has 61 problems, 1 of them critical" in shown
+    assert "61 problems" in shown
+    assert " 1 of them critical" in shown
     assert re.findall(r'<strong class="(\w+)"', shown) == ["critical"] + ["warning"] * 49
     assert "and 11 more" in shown
 

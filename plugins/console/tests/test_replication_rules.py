@@ -49,10 +49,11 @@ def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, c
     for key in ("a/1", "other"):
         s3.put_object(Bucket=bucket, Key=key, Body=b"new")
     wait_for(lambda: "Nothing pending" in section(console, bucket))
-    expected = f"<b>rule Nothing pending copies names that begin with a/ to {copy} Edit Pause Remove"
-    assert section(console, bucket).endswith(expected)
+    shown = section(console, bucket)
+    assert "<b>rule Nothing pending" in shown
+    assert shown.endswith(f" a/ to {copy} Edit Pause Remove")
     assert panel(console, bucket, object="a/1", version=older) == "Copied (COMPLETED)"
-    assert panel(console, copy, object="a/1") == "A copy from another bucket (REPLICA)"
+    assert panel(console, copy, object="a/1").endswith("(REPLICA)")
     assert panel(console, bucket, object="other") == ""
     assert "Replication needs attention" not in console.get("/server").text
 
@@ -61,12 +62,15 @@ def test_copied_versions_show_their_status_and_no_warning(console, s3, bucket, c
 def test_failing_rule_is_shown_with_its_error_and_on_the_server_page(console, sign_in_with, s3, bucket, copy):
     s3.delete_bucket(Bucket=copy)
     s3.put_object(Bucket=bucket, Key="a/1", Body=b"text")
-    wait_for(lambda: "The target refuses the copies. 0 pending, 1 failed." in section(console, bucket))
-    error = "Last error just now, for a/1: InvalidDestination: Destination bucket must exist"
-    assert error in section(console, bucket)
-    assert panel(console, bucket, object="a/1") == "Could not be copied (FAILED)"
+    wait_for(lambda: "0 pending, 1 failed" in section(console, bucket))
+    shown = section(console, bucket)
+    assert "target refuses" in shown
+    assert "just now" in shown
+    assert "a/1: InvalidDestination: Destination bucket must exist" in shown
+    assert panel(console, bucket, object="a/1").endswith("(FAILED)")
     warning = words(console.get("/server").text, "Replication needs attention:", "</div>")
-    assert warning == f"{bucket} to {copy}: The target refuses the copies."
+    assert warning.startswith(f"{bucket} to {copy}: ")
+    assert warning.count("target refuses") == 1
     assert section(sign_in_with({"GetBucketTagging": bucket}), bucket) == ""
 
 

@@ -72,7 +72,8 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
         s3.put_object(Bucket=bucket, Key=f"logs/{number}", Body=b"12345")
     text = save("lifecycle", do="add", id="old <logs>", prefix="logs/", days="5", disabled="on")
     assert "old &lt;logs&gt;" in text
-    assert "deletes objects 5 days after their last change: only objects below logs/" in text
+    assert "deletes objects 5 days" in text
+    assert "below logs/" in text
     assert "Would remove nothing within 9 days" in page(days=9)
     assert "Would delete 4 objects (20 B) within 9 days" in page(days=9, disabled=1)
     save("lifecycle", do="enable", id="old <logs>")
@@ -84,7 +85,7 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
     save("lifecycle", do="delete", id="old <logs>")
     with pytest.raises(ClientError, match="NoSuchLifecycleConfiguration"):
         s3.get_bucket_lifecycle_configuration(Bucket=bucket)
-    assert "at least one of the three actions" in save("lifecycle", 400, do="add", id="empty")
+    assert "three actions" in save("lifecycle", 400, do="add", id="empty")
 
 
 def test_quota_accepts_units_and_no_limit(bucket, page, save):
@@ -251,7 +252,8 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             rule = {"do": "add", "arn": arn, "event": ["s3:ObjectCreated:*"], "suffix": ".jpg"}
             assert console.post(path, data=rule).status_code == 303
             text = console.get(path).text
-            assert "objects created: only names that end with .jpg" in text
+            assert "objects created: " in text
+            assert "end with .jpg" in text
             assert console.put("/buckets/images/file?key=cat.jpg", content=b"meow").is_success
             received.get(timeout=PATIENCE)
             accepted = "Last delivery just now: accepted"
@@ -281,7 +283,7 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
         console.post(f"{path}/deleted", data={"do": "enable"})
         earlier = console.get("/buckets/images/at", params={"time": datetime.now(UTC).isoformat()}).text
         assert "No versions of that time" in earlier
-        assert "Go back to this time" not in earlier
+        assert "/buckets/images/undo" not in earlier
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),

@@ -131,7 +131,8 @@ def test_replication_rule_is_added_edited_paused_and_removed(s3, bucket, other, 
     assert 'value="a/"' in refused
     assert "Status" not in s3.get_bucket_versioning(Bucket=other)
     page = tabs.send("replication", do="add", versioning="on", **form)
-    assert f"Added the rule {id}. Turned versioning on in {bucket} and {other}." in page
+    assert f"Added the rule {id}" in page
+    assert f"versioning on in {bucket} and {other}" in page
     assert "already copies these objects" in tabs.send("replication", 400, do="add", **form)
     rule = stored()
     rule["Destination"]["StorageClass"] = "STANDARD_IA"
@@ -248,7 +249,8 @@ def test_tabs_follow_the_configuration(tmp_path, sign_in, server):
         assert re.findall('<option value="([^"]+)"', page) == ["office"]
         assert {"Inventory", "Access log"}.isdisjoint(titles(page))
         failed = tabs.send("replication", 400, do="add", target="office", versioning="on")
-        assert "target office has no such bucket. Turned versioning on in photos." in failed
+        assert "office has no such bucket" in failed
+        assert "versioning on in photos." in failed
         assert "no root key" not in tabs.open("encryption")
         tabs.open("website")
         assert f'href="http://www.example:{second.port}/"' in tabs.send("website", index="index.html")

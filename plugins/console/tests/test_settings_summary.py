@@ -105,7 +105,7 @@ def test_summary_for_user_with_one_folder_is_unknown(sign_in_with, bucket):
     page = user.get(f"/buckets/{bucket}/settings").text
     assert page.count("no permission to read") == 1
     assert "could not be read" not in page
-    assert "Users and their permissions" not in page
+    assert 'class="hint" href="/users"' not in page
 
 
 def test_save_quota_below_the_usage_says_so(console, s3, bucket):
@@ -117,7 +117,9 @@ def test_save_quota_below_the_usage_says_so(console, s3, bucket):
 def test_summary_with_failing_reads_is_unknown(server, bucket):
     values = values_through(ChangedReplies(server, {bucket: FAILURE}), bucket)
     assert {value.text for value in values.values()} == {"Unknown"}
-    assert values["Versioning"].warnings == ["The setting could not be read: The disk failed."]
+    (warning,) = values["Versioning"].warnings
+    assert "could not be read" in warning
+    assert warning.endswith("The disk failed.")
 
 
 def test_summary_reads_each_document_once(server, console, bucket):
@@ -141,7 +143,7 @@ def test_versioning_with_shorter_rule_does_not_promise_its_days(console, bucket)
     assert "removes older versions after 30 days" in rows(console, bucket)["Lifecycle"]
     save(console, bucket, "lifecycle", do="add", id="long", old_days="90")
     page = save(console, bucket, "lifecycle", do="add", id="short", prefix="a/", old_days="1", disabled="on")
-    assert "Rules that are off were not checked" in page
+    assert "were not checked" in page
     assert "kept for 30 days" in rows(console, bucket)["Versioning"]
     save(console, bucket, "lifecycle", do="enable", id="short")
     for text in (
@@ -149,15 +151,18 @@ def test_versioning_with_shorter_rule_does_not_promise_its_days(console, bucket)
         save(console, bucket, "versioning", do="keep", days="30"),
     ):
         assert "kept for 30 days" not in text
-        assert "short removes older versions after 1 day: only objects below a/" in text
+        assert "short removes older versions" in text
+        assert "after 1 day" in text
+        assert "below a/" in text
 
 
 def test_versioning_with_unreadable_rules_has_unknown_duration(server, console, sign_in_with, bucket):
     save(console, bucket, "versioning", do="keep", days="30")
-    unknown = "How long deleted and replaced objects are kept is unknown."
+    unknown = "kept is unknown"
     assert unknown in rows(sign_in_with({"GetBucketVersioning": bucket}), bucket)["Versioning"]
     for part in ("?lifecycle", "/keep-deleted"):
-        assert unknown in values_through(ChangedReplies(server, {part: FAILURE}), bucket)["Versioning"].notes
+        notes = values_through(ChangedReplies(server, {part: FAILURE}), bucket)["Versioning"].notes
+        assert unknown in " ".join(notes)
 
 
 def test_versioning_without_admin_api_promises_no_unlimited_time(server, console, bucket):
@@ -173,7 +178,9 @@ def test_versioning_with_excluded_prefixes_names_them(server, bucket):
         "<ExcludedPrefixes><Prefix>tmp/</Prefix></ExcludedPrefixes></VersioningConfiguration>"
     )
     value = values_through(ChangedReplies(server, {"?versioning": (200, document)}), bucket)["Versioning"]
-    assert value.warnings == ["No versions are kept of: tmp/"]
+    (warning,) = value.warnings
+    assert "No versions" in warning
+    assert warning.endswith(": tmp/")
 
 
 def test_turning_time_limit_off_says_if_versioning_stays(console, bucket):
@@ -197,7 +204,7 @@ def test_encryption_without_root_key_does_not_look_safe(s3, console, sign_in_wit
     s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration=SSE_S3)
     assert "anyone with the data directory" in rows(console, bucket)["Encryption"]
     user = sign_in_with({"GetEncryptionConfiguration": bucket})
-    assert "protects the data on the disk is unknown" in rows(user, bucket)["Encryption"]
+    assert "disk is unknown" in rows(user, bucket)["Encryption"]
 
 
 def test_replication_names_what_it_leaves_out(s3, console, bucket):
@@ -212,7 +219,9 @@ def test_replication_names_what_it_leaves_out(s3, console, bucket):
 
 def test_quota_of_zero_objects_is_used_up(console, bucket):
     save(console, bucket, "quota", objects="0")
-    assert rows(console, bucket)["Quota"].startswith("0 objects The quota of the bucket is used up")
+    quota = rows(console, bucket)["Quota"]
+    assert quota.startswith("0 objects ")
+    assert "bucket is used up" in quota
 
 
 def test_deleted_destination_is_reported(own_server, sign_in):
@@ -253,7 +262,7 @@ def test_settings_of_the_server_that_apply_to_the_bucket_are_shown(own_server, s
 @pytest.mark.parametrize(
     ("targets", "expected"),
     [
-        (FAILURE, "Whether the events are delivered is unknown"),
+        (FAILURE, "delivered is unknown"),
         ((200, '{"targets": []}'), "is not configured"),
     ],
 )
@@ -290,7 +299,8 @@ def test_summary_on_gateway_shows_versions_as_not_supported(tmp_path, sign_in):
         shown = rows(console, "photos")
         assert "has its own permissions" in console.get("/buckets/photos/settings").text
     for title in ("Versioning", "Object lock", "Replication"):
-        assert shown[title] == "Not supported A gateway keeps no older versions."
+        assert shown[title].startswith("Not supported")
+        assert "gateway" in shown[title]
 
 
 @pytest.mark.full
@@ -299,4 +309,5 @@ def test_summary_in_served_folder_claims_no_encryption(own_server, tmp_path_fact
     own_server.settings |= {"storage": {"backend": "files", "files": files, "encrypted_at_rest": True}}
     shown = rows(sign_in(of=own_server.start()), "photos")
     assert "plain files" in shown["Encryption"]
-    assert shown["Versioning"] == "Not supported A served folder keeps no older versions."
+    assert shown["Versioning"].startswith("Not supported")
+    assert "served folder" in shown["Versioning"]

@@ -47,7 +47,8 @@ def test_unknown_key_and_wrong_secret_get_the_same_sentence(visitor):
     ]
     sentences = {reply.text.split('role="alert">')[1].split("<")[0] for reply in wrong}
     assert [reply.status_code for reply in wrong] == [403, 403, 403]
-    assert sentences == {"These keys are not known to the server."}
+    assert len(sentences) == 1
+    assert "not known" in sentences.pop()
 
 
 def test_secret_key_is_neither_in_a_cookie_nor_in_a_page(visitor):

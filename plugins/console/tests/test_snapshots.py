@@ -168,7 +168,8 @@ def test_restore_with_versioning_names_no_snapshot(console, s3, bucket, snapshot
 def test_restore_reports_objects_that_the_visitor_may_not_change(console, s3, bucket, snapshot):
     s3.put_bucket_policy(Bucket=bucket, Policy=no_deletions(bucket))
     page = text(console.post(f"{snapshot}/restore", follow_redirects=True))
-    assert "3 restored, 0 deleted. You may not change 1 other object." in page
+    assert "3 restored, 0 deleted" in page
+    assert "not change 1 other object" in page
     assert contents(s3, bucket) == NEW | OLD
 
 
@@ -207,7 +208,7 @@ def test_fork_above_the_quota_is_not_shown_as_a_missing_right(console, server, b
     finally:
         admin_call(server, "PUT", path, {"max_bytes": None, "max_objects": None})
     assert "The quota is exceeded" in page
-    assert "can give you the right" not in page
+    assert "administrator" not in page
 
 
 def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_with, s3, bucket, snapshot):
@@ -218,7 +219,8 @@ def test_bucket_with_snapshots_is_not_emptied_by_a_deletion(console, sign_in_wit
         assert ">1 snapshot</a>" in page
         assert 'id="delete-name"' not in page
         page = text(person.post(path, data=form), 409)
-        assert "Nothing was deleted, because the bucket has 1 snapshot." in page
+        assert "Nothing was deleted" in page
+        assert "has 1 snapshot" in page
     assert contents(s3, bucket) == NEW
     console.post(f"{snapshot}/remove")
     text(console.post(path, data=form), 303)

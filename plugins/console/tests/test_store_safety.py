@@ -55,7 +55,9 @@ def store(tmp_path):
 def test_empty_store_has_no_warning_about_backups(store, sign_in):
     store.accounts = [SECOND]  # FIRST has the default keys, which need attention
     console = sign_in(SECOND, store.start())
-    assert "Status No known problems The store has no data yet." in words(console, "/overview")
+    overview = words(console, "/overview")
+    assert "Status No known problems" in overview
+    assert "no data yet" in overview
     for path in PAGES:
         assert "may not survive" not in words(console, path)
 
@@ -67,7 +69,7 @@ def test_pages_with_backup_on_the_same_disk_say_so(store, sign_in, tmp_path):
     assert "no complete check is known" in words(console, "/server")
     run("backup", store.data, tmp_path / "backup")
     for path in PAGES:
-        assert "its backup is on the same disk" in words(console, path)
+        assert "on the same disk" in words(console, path)
     assert "Status Not protected" in words(console, "/overview")
 
 

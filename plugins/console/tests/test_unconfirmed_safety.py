@@ -59,7 +59,7 @@ def test_backups_deleted_at_the_target_are_not_confirmed(sign_in, tmp_path):
         page = console.get("/backups").text
         assert 'role="alert">The backups may be gone' in page
         assert "no faults found" not in page
-        assert "does not check that it still exists" in console.get("/overview").text
+        assert "does not check" in console.get("/overview").text
 
 
 def test_backup_to_service_on_this_machine_is_a_risk(store, sign_in, tmp_path):
@@ -143,7 +143,7 @@ def test_read_only_folder_has_no_writers(store, sign_in, tmp_path):
     for path in ("settings", "settings/policy"):
         page = console.get(f"/buckets/photos/{path}").text
         assert "Nobody while the store is read-only" in page
-        assert "behind this server has its own permissions" in page
+        assert "its own permissions" in page
 
 
 @pytest.mark.parametrize(

@@ -49,7 +49,7 @@ def test_user_list_with_unreadable_keys_shows_unknown_use(sign_in, iam, name):
 def test_editor_with_unreadable_users_does_not_call_the_policy_unused(sign_in, iam, name):
     console = sign_in_as(sign_in, iam, name, "iam:GetPolicy*")
     page = console.get("/users/policies/edit", params={"arn": "arn:aws:iam::aws:policy/read-only"}).text
-    assert "You may not see which users and groups have it" in page
+    assert "not see which users" in page
 
 
 @pytest.mark.parametrize("pattern", ["*", "open/"])

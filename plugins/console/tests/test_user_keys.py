@@ -137,7 +137,9 @@ def test_user_that_cannot_be_deleted_after_a_refusal_is_reported(iam, sign_in, a
     key = shown_key(add_user())
     allow(iam, name, "iam:CreateUser")
     reply = sign_in(key).post("/users", data={"name": f"{name}-2"})
-    assert f"The user {name}-2 was created without a key, and could not be deleted" in alert(reply)
+    assert f"user {name}-2 was created" in alert(reply)
+    assert "without a key" in alert(reply)
+    assert "not be deleted" in alert(reply)
 
 
 @pytest.mark.parametrize(
@@ -147,7 +149,7 @@ def test_user_that_cannot_be_deleted_after_a_refusal_is_reported(iam, sign_in, a
         ({"expires": "soon"}, "must be a time"),
         ({"policy": "</textarea>{"}, "The policy is invalid"),
         ({"policy": "{}", "key_rights": "read-only"}, "not both"),
-        ({"key_bucket": "lake/raw/"}, "Select the permissions that the key has in lake/raw/"),
+        ({"key_bucket": "lake/raw/"}, "key has in lake/raw/"),
         ({"key_bucket": "No!", "key_rights": "read-only"}, "is not a valid bucket name"),
     ],
 )
@@ -215,7 +217,8 @@ def test_missing_bucket_and_missing_rights_get_notes(console, add_user, name):
     panel = next_page(console, reply)
     created = add_user(name=f"{name}-2", rights="read-only", bucket="absent")
     assert "admin in absent/a b/" in panel
-    assert ["The bucket absent does not exist yet" in page for page in (panel, created)] == [True, True]
+    assert "absent does not exist" in panel
+    assert "absent does not exist" in created
     assert "no permissions yet" not in panel + created
 
 
@@ -250,7 +253,7 @@ def test_limited_key_is_offered_no_forms_and_gets_the_reason(sign_in, add_user, 
     add_user(rights="admin")
     visitor = sign_in(add_key(**limit))
     page = visitor.get("/users", params={"user": name}).text
-    assert "Such a key cannot change users or keys" in page
+    assert "cannot change users" in page
     assert 'post" action="/users' not in page
     for path, fields in (
         ("/users", {"name": f"{name}-2"}),

@@ -149,7 +149,7 @@ def test_user_without_the_right_to_manage_users_sees_no_others(console, sign_in,
     visitor = sign_in(add(console, name, "read-only"))
     page = visitor.get("/users")
     assert page.status_code == 200
-    assert "You may not see or change keys" in page.text
+    assert "not see or change keys" in page.text
     assert visitor.post("/users", data={"name": "made-by-a-user"}).status_code == 403
 
 

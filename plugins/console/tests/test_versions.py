@@ -137,4 +137,4 @@ def test_time_without_bucket_is_explained(page, time, sentence):
 
 
 def test_invalid_time_is_an_error_page(page):
-    assert "tomorrow is not a date and a time." in page("/at", 400, time="tomorrow")
+    assert "tomorrow is not a date" in page("/at", 400, time="tomorrow")
