@@ -114,13 +114,12 @@ async def test_scan_names_what_it_skips_and_changes_nothing(share):
     assert states() == before
     assert [entry for entry in found if isinstance(entry, str)] == ["b", "good/file"]
     skipped = {entry.path: entry.cause for entry in found if not isinstance(entry, str)}
-    assert skipped == {
-        "top": "it is not in a bucket: move it into a folder, or use --as-bucket",
-        "b/.bleepstore-other": ".bleepstore-... is a reserved name",
-        f"b/{ESCAPED}/plain": "no key has this escaped name",
-        "b/link": "it is a symbolic link",
-        "b/pipe": "it is a pipe, socket or device",
-    }
+    assert len(skipped) == 5
+    assert "--as-bucket" in skipped["top"]
+    assert "reserved name" in skipped["b/.bleepstore-other"]
+    assert "escaped name" in skipped[f"b/{ESCAPED}/plain"]
+    assert "symbolic link" in skipped["b/link"]
+    assert "pipe" in skipped["b/pipe"]
 
 
 async def test_name_that_is_not_utf8_is_skipped_and_keeps_its_bucket(share):

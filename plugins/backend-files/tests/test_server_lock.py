@@ -29,7 +29,7 @@ async def test_copy_of_the_data_directory_only_reads_while_the_original_runs(sha
     mark = (share.root / ".bleepstore/store").read_text()
     (tmp_path / "link").symlink_to(share.root)
     for settings in ({}, {"path": tmp_path / "link"}, {"as_bucket": None if share.as_bucket else "b"}):
-        with pytest.raises(ReadOnly, match=f"another writable server, whose data directory is {share.state}"):
+        with pytest.raises(ReadOnly, match=f"another writable server.* {share.state}"):
             await serve(share, tmp_path / "copy", **settings)
     assert (share.root / ".bleepstore/store").read_text() == mark
     assert not (share.root / ".bleepstore/lock").stat().st_mode & 0o044

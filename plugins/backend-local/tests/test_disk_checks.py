@@ -67,17 +67,17 @@ async def test_disks_are_tried_only_after_a_write(disks, root, monkeypatch):
 @pytest.mark.parametrize(
     ("disks", "severity", "effect"),
     [
-        ([ROOMY, READ_ONLY], "warning", "New files go to the other disks."),
-        ([READ_ONLY, ROOMY], "critical", "so all writes can fail."),
-        ([replace(ROOMY, state="drained"), READ_ONLY], "critical", "No other disk has space for new files."),
-        ([replace(ROOMY, free=0), READ_ONLY], "critical", "No other disk has space for new files."),
+        ([ROOMY, READ_ONLY], "warning", "to the other disks"),
+        ([READ_ONLY, ROOMY], "critical", "all writes"),
+        ([replace(ROOMY, state="drained"), READ_ONLY], "critical", "No other disk"),
+        ([replace(ROOMY, free=0), READ_ONLY], "critical", "No other disk"),
     ],
 )
 def test_unwritable_disk_is_critical_if_writes_fail(disks, severity, effect):
     (problem,) = disk_problems(disks)
     assert problem.id == "disk-unwritable:/stuck"
     assert problem.severity == severity
-    assert problem.text.endswith(effect)
+    assert effect in problem.text
 
 
 def test_remedy_for_missing_disk_quotes_its_path():

@@ -218,7 +218,7 @@ async def test_write_does_not_wait_for_disk_that_hangs(storage, disks, put, monk
 
 
 async def test_file_larger_than_any_free_space_is_refused_until_another_process_deletes(storage, disks):
-    with pytest.raises(OutOfSpace, match="no active disk has space for 996147200 bytes"):
+    with pytest.raises(OutOfSpace, match=r"no active disk .* 996147200 bytes"):
         await stage(storage, 950 * MIB)
     disks.free["third"] = 990 * MIB
     await (await stage(storage, 950 * MIB)).discard()

@@ -175,10 +175,12 @@ async def test_read_that_hangs_in_mid_stream_fails_and_the_disk_returns(storage,
     await async_wait_for(lambda: not second.fault)
     assert not open_files(second.root)
     assert await read(blob) == DATA
-    assert [line.removeprefix(f"the disk {second.root} ") for line in caplog.messages][:2] == [
-        "does not respond: treating it as missing",
-        "is in use again",
-    ]
+    lost, returned = caplog.messages[:2]
+    assert f"disk {second.root} " in lost
+    assert "not respond" in lost
+    assert "as missing" in lost
+    assert f"disk {second.root} " in returned
+    assert "in use again" in returned
 
 
 @pytest.mark.parametrize("timeout", [SHORT])

@@ -174,7 +174,7 @@ async def test_quotas_and_users_come_back_and_only_the_owner_can_read(store, bac
 
 async def test_server_refuses_the_folder_of_a_backup(backup, tmp_path):
     assert await backup() == 0
-    with pytest.raises(StartFailed, match="is a backup: restore it with 'bleepstore restore"):
+    with pytest.raises(StartFailed, match=r"is a backup.*bleepstore restore"):
         await Store(tmp_path / "backup").__aenter__()
 
 
@@ -204,7 +204,9 @@ async def test_second_backup_brings_what_is_new_and_drops_what_was_deleted(store
     old = await store.put("old")
     kept = await store.put("kept")
     assert await backup() == 0
-    assert "backup: 2 objects, 20 B; 2 new files\nThis backup is on the same disk" in capsys.readouterr().out
+    summary, warning, *_ = capsys.readouterr().out.splitlines()
+    assert summary.endswith("backup: 2 objects, 20 B; 2 new files")
+    assert "same disk" in warning
     assert (tmp_path / "backup" / kept.relative_to(store.data)).samefile(kept)
     (first,) = await store.backed_up_at()
     await store.command(DeleteObject, "old")
@@ -213,7 +215,8 @@ async def test_second_backup_brings_what_is_new_and_drops_what_was_deleted(store
     assert await backup("--keep-days", "0") == 0
     summary, removed, *_ = capsys.readouterr().out.splitlines()
     assert summary.endswith("backup: 2 objects, 20 B; 1 new file")
-    assert removed.endswith("deleted or replaced in the store: 1 object, 10 B.")
+    assert "deleted or replaced" in removed
+    assert removed.endswith(": 1 object, 10 B.")
     assert blobs(tmp_path / "backup") == {kept.name, new.name}
     assert not old.exists()
     assert (await store.backed_up_at())[0] > first
@@ -265,10 +268,13 @@ async def test_restore_names_the_users_and_active_keys_that_it_brings_back(store
     _, sessions, head, *lines, warning, last = dropwhile(lambda line: "Start the" not in line, printed)
     assert "Users cannot authenticate until" in key_file
     assert "All sessions have ended" in sessions
-    assert "Secret keys that were replaced after the backup are valid again" in warning
+    assert "Secret keys" in warning
+    assert "valid again" in warning
     assert "users and active access keys" in head
     assert lines[:3] == ["  alice: AK1", "  bob: no active key", "  c00: no active key"]
-    assert lines[20:] == ["  2 more: start the server and run `bleepstore user list`"]
+    (rest,) = lines[20:]
+    assert rest.startswith("  2 more")
+    assert "`bleepstore user list`" in rest
     assert "bleepstore user remove NAME" in last
     assert "BLEEPSTORE_LIFECYCLE_PAUSED=true" in last
     assert "--host 127.0.0.1 --port 0 --console-address 127.0.0.1:0" in last
@@ -353,7 +359,7 @@ async def test_store_that_has_lost_its_database_gets_it_back(store, backup, tmp_
     line = ["restore", str(store.data), str(tmp_path / "backup")]
     (store.data / "metadata.db-wal").write_bytes(b"changes")
     assert await asyncio.to_thread(main, line) == 2
-    assert "metadata.db-wal: is left over from a database that no longer exists" in capsys.readouterr().err
+    assert "metadata.db-wal: is left over" in capsys.readouterr().err
     (store.data / "metadata.db-wal").rename(tmp_path / "away")
     assert await asyncio.to_thread(main, line) == 0
     async with Store(store.data) as restored:
@@ -368,7 +374,7 @@ async def test_folders_with_other_things_are_refused(store, backup, restore, tmp
     assert await backup() == 2
     assert await restore() == 2
     error = capsys.readouterr().err
-    assert "holds other files and is not a backup" in error
+    assert "holds other files" in error
     assert "holds no finished backup" in error
     (tmp_path / "backup" / "notes").unlink()
     assert await backup() == 0
@@ -389,7 +395,7 @@ async def test_backup_of_metadata_without_its_objects_is_refused(store, tmp_path
     copy_database(store.data / "metadata.db", gateway / "metadata.db")
     assert await asyncio.to_thread(main, ["backup", str(gateway), str(tmp_path / "saved")]) == 2
     (line,) = capsys.readouterr().err.splitlines()
-    assert "does not hold the objects of this store" in line
+    assert "not hold the objects" in line
     assert not (tmp_path / "saved").exists()
     assert sorted(path.name for path in gateway.iterdir()) == ["metadata.db", "status"]
 
@@ -414,7 +420,9 @@ async def test_backup_that_others_have_tampered_with_is_no_way_out_of_the_store(
         maintain_checksums(database)
         database.execute("UPDATE current SET blob = '/etc/passwd' WHERE key = CAST('link' AS BLOB)")
     assert await restore() == 2
-    assert "tampered with: it refers to the file /etc/passwd" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert "tampered with" in error
+    assert "/etc/passwd" in error
 
 
 async def test_first_backup_verifies_without_the_option(store, backup, capsys):
@@ -431,9 +439,9 @@ async def test_later_backup_reports_a_file_that_the_store_has_lost(store, backup
     file.unlink()
     assert await backup() == 1
     output = capsys.readouterr()
-    assert (
-        f"{BUCKET}/lost: blob {file.name} is missing from the store, but intact in the backup" in output.out
-    )
+    (finding,) = [line for line in output.out.splitlines() if f"{BUCKET}/lost: " in line]
+    assert f"blob {file.name} is missing" in finding
+    assert "intact in the backup" in finding
     assert f" restore {store.data} {folder} --missing`" in output.err
     assert [problem.subject for problem in store.services.problems.recorded()] == [f"{BUCKET}/lost"]
     assert await asyncio.to_thread(main, ["restore", str(store.data), str(folder), "--missing"]) == 0

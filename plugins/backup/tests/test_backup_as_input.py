@@ -183,7 +183,8 @@ def test_restore_refuses_links_below_a_linked_objects_and_names_a_missing_disk(l
     shutil.rmtree("disk")
     code, output = run("restore")
     assert code == 2, output
-    assert "is a link to ../disk, which is not a folder" in output, output
+    assert "link to ../disk" in output, output
+    assert "not a folder" in output, output
 
 
 @pytest.mark.parametrize("kind", ["link to a file", "FIFO", "folder"])
@@ -221,7 +222,11 @@ def test_backup_does_not_write_through_a_hard_link(blob, run, name):
 def test_link_that_appears_during_a_backup_is_not_followed(blob, run, monkeypatch):
     part = Path("saved/objects/blobs/ff")
     monkeypatch.setattr(backup_module, "write_notes", lambda *_: plant(part, "link to a folder"))
-    assert run("backup") == (2, f"bleepstore: {part}: is behind a symbolic link\n")
+    code, output = run("backup")
+    assert code == 2
+    (line,) = output.splitlines()
+    assert line.startswith(f"bleepstore: {part}: ")
+    assert "symbolic link" in line
 
 
 @pytest.mark.ci

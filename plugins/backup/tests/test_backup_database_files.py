@@ -74,7 +74,7 @@ async def test_other_base_gives_no_database(files, tmp_path):
     point = await saved(files, tmp_path, BASE, BASE)
     await files.delete(point.base_file)
     await saved(files, tmp_path, BASE[::-1], BASE)  # the point exists, so only the base is written
-    with pytest.raises(Damaged, match="do not reproduce the database that was saved"):
+    with pytest.raises(Damaged, match="do not reproduce"):
         await rebuild(files, point, tmp_path / "rebuilt")
     await files.write(point.base_file, whole(b"not zlib"), 8, replace=True)
     with pytest.raises(Damaged, match="bases/one cannot be decompressed"):

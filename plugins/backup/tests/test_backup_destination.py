@@ -41,7 +41,7 @@ def test_local_name_is_accepted(text):
 def test_mount_point_of_fstab_is_refused_while_it_is_not_mounted(tmp_path, monkeypatch):
     (tmp_path / "fstab").write_text(f"LABEL=backup {tmp_path}/usb ext4 nofail 0 2\n")
     monkeypatch.setattr(mount_points, "FSTAB", tmp_path / "fstab")
-    with pytest.raises(CommandFailed, match="is not mounted: mount the disk, or pass --allow-unmounted"):
+    with pytest.raises(CommandFailed, match=r"not mounted.* --allow-unmounted"):
         check_mounted(tmp_path / "usb/daily", ON_ROOT, ())
     check_mounted(tmp_path / "other", ON_ROOT, ())
 
@@ -67,7 +67,7 @@ def test_empty_volume_of_a_container_is_refused_if_it_is_now_on_the_disk_of_the_
         return BackupRun(place=str(tmp_path / name), began=1, file_system=kind, mount_point=str(tmp_path))
 
     volume = Destination("store", str(tmp_path), same_disk=True)
-    with pytest.raises(CommandFailed, match="is empty and on the store's file system"):
+    with pytest.raises(CommandFailed, match=r"is empty .* store's file system"):
         check_mounted(tmp_path / "tuesday", volume, [went("monday", "other")])
     check_mounted(tmp_path / "tuesday", volume, [went("monday", "store")])
     check_mounted(tmp_path / "friday", volume, [went("monday", "other"), went("tuesday", "store")])

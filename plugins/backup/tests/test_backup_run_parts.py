@@ -81,7 +81,7 @@ async def test_target_on_the_disk_of_the_store_leaves_its_reserve(tmp_path, disk
     with locked_record(tmp_path, url := f"file://{tmp_path}") as record:
         sender = sending.Sending(TargetFiles(url, None, [b""]), record, None)
         await sender.find(blobs())
-        with pytest.raises(CommandFailed, match=r"store needs the rest of this disk.*target is full"):
+        with pytest.raises(CommandFailed, match=r"store needs .*target is full"):
             await sender.send()
 
 

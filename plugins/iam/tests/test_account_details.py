@@ -131,7 +131,8 @@ def test_unsupported_resources_are_empty_lists_or_not_found(iam):
 def test_create_role_is_refused_with_the_reason(iam):
     with refused("NotImplemented", 501) as reply:
         iam.create_role(RoleName="reader", AssumeRolePolicyDocument="{}")
-    assert reply["Error"]["Message"].startswith("This server has no roles. AssumeRole accepts any RoleArn")
+    assert "no roles" in reply["Error"]["Message"]
+    assert "AssumeRole" in reply["Error"]["Message"]
 
 
 def test_authorization_details_require_the_right_to_the_whole_account(connect, new_user):

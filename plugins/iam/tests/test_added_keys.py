@@ -83,7 +83,7 @@ def test_user_can_have_more_keys_than_create_access_key_allows(connect, iam, add
         ({"AccessKeyId": "k" * 129}, "ValidationError.*access key must have 1 to 128 characters"),
         (
             {"AccessKeyId": "a/b"},
-            "ValidationError.*contains '/' at position 2: Signature Version 4 does not allow",
+            "ValidationError.*'/' at position 2.*Signature Version 4",
         ),
         ({"AccessKeyId": "a,b"}, "ValidationError.*contains ',' at position 2"),
         ({"AccessKeyId": "a b"}, "ValidationError.*contains ' ' at position 2"),

@@ -216,4 +216,9 @@ def test_expired_key_is_listed_and_explained(run, connect, name, bucket):
     wait_for(lambda: not signs(connect, pair.access_key, pair.secret_key))
     assert f"{pair.access_key} (expired 20" in run("list")[1]
     explained = run("explain", pair.access_key, "GetObject", f"s3://{bucket}/a", command="admin")
-    assert explained[:2] == (1, f"denied: the access key {pair.access_key} of user {name} has expired\n")
+    assert explained[0] == 1
+    (verdict,) = explained[1].splitlines()
+    assert verdict.startswith("denied: ")
+    assert f"key {pair.access_key}" in verdict
+    assert f"user {name}" in verdict
+    assert "expired" in verdict

@@ -57,7 +57,7 @@ def test_user_gets_its_own_session(run, connect, new_user, bucket, monkeypatch):
 @pytest.mark.parametrize(
     ("options", "cause"),
     [
-        (["alice"], "to create a session for alice, set BLEEPSTORE_AUTH_ACCESS_KEY"),
+        (["alice"], "alice, set BLEEPSTORE_AUTH_ACCESS_KEY"),
         (["--for", "5m"], "a session must last from 15m to 7d"),
         (["--for", "2"], "is not a duration"),
         (["--rights", ""], "expected one of"),

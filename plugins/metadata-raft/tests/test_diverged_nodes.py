@@ -35,13 +35,13 @@ async def test_node_with_different_metadata_stops_and_reports_it(
     odd.engine._writer.replica._chain = b"as if an entry had been another one"
     bucket = await one.make_bucket()
     await async_wait_for(lambda: odd.engine._writer.has_failed)
-    assert "differs from that of most other nodes" in caplog.text
-    with pytest.raises(MetadataBusy, match="differs from that of most other nodes"):
+    assert "this node's metadata differs" in caplog.text
+    with pytest.raises(MetadataBusy, match="this node's metadata differs"):
         await odd.put(bucket, "k")
-    with pytest.raises(MetadataUnavailable, match="differs from that of most other nodes"):
+    with pytest.raises(MetadataUnavailable, match="this node's metadata differs"):
         await odd.engine.check()
     await async_wait_for(lambda: odd.engine.strong)
-    with pytest.raises(MetadataBusy, match="differs from that of most other nodes"):
+    with pytest.raises(MetadataBusy, match="this node's metadata differs"):
         await odd.engine.current()
     await two.put(bucket, "k")
     await two.engine.check()
@@ -120,7 +120,7 @@ async def test_node_with_wrong_clock_refuses_writes_until_it_is_correct(
     process_time = clocks.process_time
     clocks.process_time = lambda node, ahead, now: process_time(node, ahead - difference, now)
     await async_wait_for(lambda: chosen.engine._writer.service.is_out)
-    with pytest.raises(MetadataBusy, match="1 minute ahead of the clocks of most other nodes"):
+    with pytest.raises(MetadataBusy, match="clock is 1 minute ahead"):
         await chosen.put(bucket, "k")
     await other.put(bucket, "k")
     assert not chosen.engine.runs_store_tasks

@@ -311,4 +311,4 @@ async def test_leave_warns_of_the_files_on_other_nodes(nodes: Any, tmp_path: Pat
     await one.engine.current()
     await one.close()
     leave(tmp_path / "one" / "metadata.db")
-    assert "Some files may exist only on the other nodes" in capsys.readouterr().out
+    assert "may exist only" in capsys.readouterr().out

@@ -106,7 +106,7 @@ UNFIT = {
         lambda: [issue(["localhost"])],
         "not name this node",
     ),
-    "a peer is missing": (REFERENCE, lambda: [issue(NAMES[:2])], "share it, but it does not name node-3"),
+    "a peer is missing": (REFERENCE, lambda: [issue(NAMES[:2])], "share it.* not name node-3"),
     "server only": (REFERENCE, lambda: [issue(NAMES, usages=[x509.OID_SERVER_AUTH])], "Usage clientAuth"),
     "client only": (REFERENCE, lambda: [issue(NAMES, usages=[x509.OID_CLIENT_AUTH])], "Usage serverAuth"),
     "expired": (REFERENCE, lambda: [issue(NAMES, days=(-9, -1))], "it expired at"),

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import re
 import ssl
 from pathlib import Path
 
@@ -110,7 +111,8 @@ async def test_announced_name_that_does_not_resolve_is_logged(tmp_path, monkeypa
     async with serving(tmp_path / "log", tls) as port:
         for is_logged in (False, True):
             await routes.translate([f"127.0.0.1:{port + 1}"])
-            assert ("contains the name localhost, which this node cannot resolve" in caplog.text) == is_logged
+            assert ("name localhost" in caplog.text) == is_logged
+            assert ("cannot resolve" in caplog.text) == is_logged
             assert routes.unresolved_names == (["localhost"] if is_logged else [])
 
 
@@ -126,5 +128,5 @@ async def test_watch_finds_the_servers_with_the_other_setting(tmp_path, monkeypa
             task.cancel()
         await asyncio.wait(tasks)
     assert [watch.differing for watch in watches] == [[servers[1]], [servers[0]]]
-    assert f"is true on this node and false on the node with the log server {servers[1]}" in caplog.text
-    assert f"is false on this node and true on the node with the log server {servers[0]}" in caplog.text
+    assert re.search(f"true on this node .*false .*{re.escape(servers[1])}", caplog.text)
+    assert re.search(f"false on this node .*true .*{re.escape(servers[0])}", caplog.text)

@@ -4,6 +4,7 @@ import threading
 from collections.abc import Iterator
 
 import pytest
+from bleepstore_metadata_raft.cli.cluster_client import NO_SPARE
 
 from tests.support.cluster.cluster_commands import cluster, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
@@ -115,4 +116,4 @@ def test_status_names_postgres_while_it_is_down(postgres: PostgresProcess, nodes
         assert "cluster.dsn" in text
         assert "majority" not in text
         assert "Start the nodes" not in text
-        assert "if another node fails" not in text
+        assert NO_SPARE not in text

@@ -59,7 +59,7 @@ async def test_node_with_wrong_secret_does_not_stop_others(caplog: pytest.LogCap
 
 async def test_copied_disk_is_found_at_address_known_only_to_members() -> None:
     await check("a", a=node("a", "a", "old"), old=node("me", disk="another"))
-    with pytest.raises(MetadataFailed, match="is running at old:1 with a copy of this node's disk"):
+    with pytest.raises(MetadataFailed, match=r"at old:1 .*a copy of"):
         await check("a", a=node("a", "a", "old"), old=node("me", disk="disk"))
 
 

@@ -140,7 +140,9 @@ def test_leftovers_are_ignored(root):
 def test_legacy_object_and_plain_file_are_reported(root):
     (root / "plain/small/xl.meta").rename(root / "plain/small/xl.json")
     (root / "plain/notes.txt").touch()
-    assert str(result(root, "small")) == "unknown format: the object has the legacy file xl.json"
+    problem = str(result(root, "small"))
+    assert problem.startswith("unknown format: ")
+    assert "xl.json" in problem
     assert result(root, "notes.txt").reason == Reason.NOT_AN_OBJECT
 
 

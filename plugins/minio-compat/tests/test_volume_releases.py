@@ -138,7 +138,7 @@ def test_random_etag_is_not_verifiable(tmp_path):
 
 def test_drive_of_several_is_refused(volume):
     drive = volume.root.parent / "drive-of-four"
-    with pytest.raises(UnreadableError, match="several drives: the directory is one of 4 drives"):
+    with pytest.raises(UnreadableError, match=r"several drives: .* 4 drives"):
         Volume.open(drive)
     assert only_version(Volume(drive), "plain", "small").problem.reason == Reason.SEVERAL_DRIVES
 

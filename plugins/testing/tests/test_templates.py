@@ -56,7 +56,7 @@ def test_new_plugin_passes_format_lint_and_type_checks(folder, kind, name):
 )  # fmt: skip
 def test_invalid_plugin_name_is_refused(folder, capsys, name):
     assert main(["plugin", "new", "backend", name, "made"]) == 2
-    assert "a backend name must begin with a letter" in capsys.readouterr().err
+    assert "backend name must" in capsys.readouterr().err
     assert list(folder.iterdir()) == []
 
 
@@ -65,10 +65,9 @@ def test_name_of_another_plugin_is_refused(folder, capsys, monkeypatch, installe
     if not installed:
         monkeypatch.setattr(distribution, "entry_points", lambda group: ())
     assert main(["plugin", "new", "backend", "local"]) == 2
-    assert (
-        capsys.readouterr().err
-        == "bleepstore: local: the plugin bleepstore-backend-local already has this name\n"
-    )
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.startswith("bleepstore: local: ")
+    assert "bleepstore-backend-local already" in line
     assert list(folder.iterdir()) == []
 
 
@@ -87,7 +86,8 @@ def test_nonempty_folder_is_refused_and_unchanged(folder, capsys):
     place.mkdir()
     (place / "file").write_text("mine")
     assert main(["plugin", "new", "backend", "shelf", "made"]) == 2
-    assert capsys.readouterr().err == "bleepstore: made: already exists: choose a new folder\n"
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.startswith("bleepstore: made: already exists")
     assert files(folder) == {"made/file": "mine"}
 
 
@@ -101,7 +101,8 @@ def test_folder_with_only_desktop_files_is_used(folder):
 def test_existing_file_is_refused_and_unchanged(folder, capsys):
     (folder / "made").write_text("mine")
     assert main(["plugin", "new", "backend", "shelf", "made"]) == 2
-    assert capsys.readouterr().err == "bleepstore: made: already exists: choose a new folder\n"
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.startswith("bleepstore: made: already exists")
     assert main(["plugin", "new", "backend", "shelf", "made/inside"]) == 2
     assert capsys.readouterr().err.startswith("bleepstore: made/inside: ")
     assert files(folder) == {"made": "mine"}

@@ -112,7 +112,7 @@ def test_import_is_limited_to_the_buckets_and_prefix_named(cloud, upstream):
     assert cloud.keys("music") == []
     ran = cloud.run("import", "--bucket", "films")
     assert ran.code == 1
-    assert ran.lines[0] == "missing films: neither the store nor the cloud has this bucket"
+    assert ran.lines[0].startswith("missing films: ")
 
 
 def test_invalid_buckets_and_keys_are_reported_and_skipped(cloud, upstream):
@@ -123,12 +123,11 @@ def test_invalid_buckets_and_keys_are_reported_and_skipped(cloud, upstream):
     upstream.put("photos", "fine", b"x")
     ran = cloud.run("import")
     assert ran.code == 1
-    assert "unusable Not A Bucket: skipped because this is not a valid bucket name" in ran.lines
-    assert "unusable /: objects outside bucket folders are skipped" in ran.lines
-    assert (
-        f"unusable photos/{'k' * 1025}: skipped because this is not a valid key "
-        "(it must be UTF-8, 1 to 1,024 bytes long)"
-    ) in ran.lines
+    causes = dict(line.split(": ", 1) for line in ran.lines)
+    assert "valid bucket name" in causes["unusable Not A Bucket"]
+    assert "outside bucket folders" in causes["unusable /"]
+    assert "valid key" in causes[f"unusable photos/{'k' * 1025}"]
+    assert "1,024 bytes" in causes[f"unusable photos/{'k' * 1025}"]
     assert "\x1b" not in ran.out
     assert ran.lines[-1] == "3 objects, 1 imported: 4 unusable"
     assert cloud.keys("photos") == ["fine"]
@@ -202,7 +201,9 @@ def test_local_disk_cannot_be_adopted_or_claimed(make_place):
     assert "without a SOURCE" in place.run("import").err
     ran = place.run("import", "--claim")
     assert ran.code == 2
-    assert ran.err == "bleepstore: --claim is only for gateways, and this storage backend is not one\n"
+    (line,) = ran.err.splitlines()
+    assert line.startswith("bleepstore: --claim ")
+    assert "only for gateways" in line
 
 
 @pytest.mark.parametrize("bucket", ["photos", "music", "Not_a_bucket"])

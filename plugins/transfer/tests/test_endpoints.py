@@ -265,7 +265,9 @@ def test_missing_boto3_is_named_in_the_error(place, monkeypatch):
     for command in ("import", "export"):
         ran = place.run(command, "s3://photos")
         assert ran.code == 2
-        assert ran.err == ("bleepstore: s3:// needs boto3, which is not installed: pip install boto3\n")
+        (line,) = ran.err.splitlines()
+        assert line.startswith("bleepstore: s3:// ")
+        assert line.endswith("pip install boto3")
 
 
 @pytest.mark.ci

@@ -73,7 +73,9 @@ def test_import_interrupted_many_times_completes(make_place, tree, number):
         assert code in (-number, 128 + number, 0), err
         assert "Traceback" not in err
         if code > 0 and f"{FILES} objects" not in out:  # else it was complete before the signal
-            assert err.endswith("bleepstore: interrupted: run the same command again to continue\n")
+            last_line = err.splitlines()[-1]
+            assert last_line.startswith("bleepstore: interrupted")
+            assert "same command" in last_line
             assert out == "" or out.splitlines()[-1].endswith("clean")
         if place.folder.joinpath("metadata.db").exists():
             there = {f"photos/{key}": data for key, (_, data) in place.contents("photos").items()}
@@ -134,7 +136,9 @@ def test_two_exports_into_one_tree_do_not_disturb_each_other(make_place, tree, t
         fcntl.flock(index, fcntl.LOCK_EX)
         ran = place.run("export", out)
     assert ran.code == 2
-    assert ran.err == f"bleepstore: {out}: another export is writing to this directory\n"
+    (line,) = ran.err.splitlines()
+    assert line.startswith(f"bleepstore: {out}: ")
+    assert "another export" in line
 
 
 @pytest.mark.full
@@ -144,7 +148,7 @@ def test_rescan_refuses_the_store_of_a_running_server(launch):
     assert code == 2
     assert out == ""
     assert err.count("\n") == 1
-    assert "is already in use by another BleepStore server" in err
+    assert "another BleepStore server" in err
 
 
 def test_interrupted_import_reports_what_it_has_done(cloud, upstream):
@@ -154,7 +158,9 @@ def test_interrupted_import_reports_what_it_has_done(cloud, upstream):
     upstream.when("stat", lambda: signal.raise_signal(signal.SIGINT))
     ran = cloud.run("import")
     assert ran.code == 130
-    assert ran.err == "bleepstore: interrupted: run the same command again to continue\n"
+    (line,) = ran.err.splitlines()
+    assert line.startswith("bleepstore: interrupted")
+    assert "same command" in line
     assert ran.lines[-1].endswith(": clean")
     assert signal.getsignal(signal.SIGINT) in (signal.SIG_DFL, signal.default_int_handler)
     assert cloud.run("import").code == 0

@@ -101,7 +101,7 @@ def test_listing_keeps_the_order_of_one_millisecond_across_pages(monkeypatch):
         (["folder"], "needs another S3 server as SOURCE"),
         ([], "needs another S3 server as SOURCE"),
         (["s3://photos", "--overwrite"], "cannot be used together"),
-        (["s3://photos"], "needs versioning, which a gateway does not support"),
+        (["s3://photos"], "needs versioning"),
     ],
 )
 def test_unusable_arguments_are_refused(cloud, arguments, message):

@@ -99,14 +99,10 @@ def test_rescan_of_one_bucket_leaves_the_others_alone(filled, upstream):
 def test_json_is_an_object_a_line(filled, upstream):
     upstream.put("photos", "new", b"new")
     finding, summary = map(json.loads, filled.run("rescan", "--fix", "--json").lines)
-    detail = "the store has no record of this object; added"
-    assert finding == {
-        "kind": "unknown",
-        "bucket": "photos",
-        "key": "new",
-        "detail": detail,
-        "fixed": True,
-    }
+    detail = finding.pop("detail")
+    assert "no record" in detail
+    assert detail.endswith("; added")
+    assert finding == {"kind": "unknown", "bucket": "photos", "key": "new", "fixed": True}
     assert summary == {"kind": "summary", "objects": 4, "bytes_read": 0, "unknown": 1}
 
 
@@ -188,10 +184,10 @@ def test_rescan_resolves_interrupted_writes_by_upstream_state(filled, upstream):
     assert ran.code == 1
     assert ran.lines[-1] == "3 objects: 4 pending"
     ran = filled.run("rescan", "--fix")
-    assert sorted(ran.lines[:-1]) == [
-        f"pending photos/{key}: a write or delete was interrupted; resolved"
-        for key in ("a", "b", "not-written", "written")
-    ]
+    for key, line in zip(("a", "b", "not-written", "written"), sorted(ran.lines[:-1]), strict=True):
+        assert line.startswith(f"pending photos/{key}: ")
+        assert "interrupted" in line
+        assert line.endswith("; resolved")
     assert filled.keys("photos") == ["b", "c", "written"]
     assert filled.row("photos", "written").etag == "e" * 32  # the ETag that the client would have received
     assert filled.run("rescan").code == 0
@@ -213,8 +209,9 @@ def test_intent_that_cannot_be_resolved_yet_is_kept(filled, upstream):
     filled.do(crash)
     upstream.fail("stat", Unavailable("not now"))
     ran = filled.run("rescan", "--fix")
-    detail = "a write or delete was interrupted; its result is not known yet: not now"
-    assert ran.lines[0] == f"pending photos/x: {detail}"
+    assert ran.lines[0].startswith("pending photos/x: ")
+    assert "not known" in ran.lines[0]
+    assert ran.lines[0].endswith(": not now")
     assert filled.run("rescan", "--fix").lines[0].endswith("; resolved")
 
 

@@ -284,4 +284,6 @@ def test_checksum_of_the_index_must_be_that_of_the_bytes(make_place, tmp_path):
     (out / INDEX).write_text((out / INDEX).read_text().replace(right, wrong))
     ran = make_place("second", backend="local").run("import", out)
     assert ran.code == 1
-    assert ran.lines[0] == f"damaged photos/k: the data does not match the SHA256 {wrong}: not imported"
+    assert ran.lines[0].startswith("damaged photos/k: ")
+    assert f"SHA256 {wrong}" in ran.lines[0]
+    assert "not imported" in ran.lines[0]

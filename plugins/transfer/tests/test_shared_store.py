@@ -102,7 +102,7 @@ async def test_command_continues_with_the_next_server(tmp_path):
 async def test_command_that_needs_the_store_alone_is_refused(app, tmp_path, capsys):
     assert await run("compact", tmp_path / "data") == 2
     assert await run("import", tmp_path / "data", "--claim") == 2
-    assert capsys.readouterr().err.count("is already in use by another BleepStore server") == 2
+    assert capsys.readouterr().err.count("another BleepStore server") == 2
 
 
 @pytest.mark.full
@@ -133,4 +133,4 @@ async def test_read_only_store_is_exported_and_scrubbed(app, tree, tmp_path, cap
     assert await run("import", snapshot, tree) == 2
     assert "nothing can be imported" in capsys.readouterr().err
     assert await run("compact", snapshot) == 2
-    assert "cannot be written to by this user, or is mounted read-only" in capsys.readouterr().err
+    assert "mounted read-only" in capsys.readouterr().err

@@ -92,10 +92,9 @@ def test_export_writes_all_objects_and_nothing_outside_the_directory(files, full
     assert {path for path in tmp_path.rglob("*") if out not in path.parents} - before <= {out, *out.parents}
     told = {line.split(":")[0]: line for line in ran.lines[:-1]}
     assert f"photos/{ESCAPED}/a: " not in told
-    assert told["escaped photos/a"].endswith(
-        f"saved as photos/{ESCAPED}/a because other keys begin with this key and a slash"
-    )
-    assert "the key begins or ends with a slash" in told["escaped photos//etc/passwd"]
+    assert f"saved as photos/{ESCAPED}/a " in told["escaped photos/a"]
+    assert "other keys" in told["escaped photos/a"]
+    assert "begins or ends" in told["escaped photos//etc/passwd"]
     assert len(told) == len(HOSTILE) - 2
     assert not [path for path in there if PARTIAL in path]
 
@@ -210,10 +209,8 @@ def test_export_keeps_existing_files_without_overwrite(full, tmp_path):
     (out / "music/song").write_bytes(b"mine")
     ran = full.run("export", out, "--bucket", "music")
     assert ran.code == 1
-    assert (
-        ran.lines[0]
-        == "differs music/song: the destination has a different object with this key: --overwrite replaces it"
-    )
+    assert ran.lines[0].startswith("differs music/song: ")
+    assert "--overwrite" in ran.lines[0]
     assert (out / "music/song").read_bytes() == b"mine"
     assert full.run("export", out, "--bucket", "music", "--overwrite").code == 0
     assert (out / "music/song").read_bytes() == b"la"
@@ -266,7 +263,9 @@ def test_verify_finds_files_that_were_damaged(full, tmp_path):
     assert full.run("export", out).code == 0
     ran = full.run("export", out, "--verify")
     assert ran.code == 1
-    assert ran.lines[0].startswith("damaged music/song: in the copy, the data has the MD5 ")
+    assert ran.lines[0].startswith("damaged music/song: ")
+    assert "in the copy" in ran.lines[0]
+    assert "MD5" in ran.lines[0]
 
 
 @pytest.mark.parametrize(

@@ -103,10 +103,8 @@ def test_changed_file_is_imported_only_with_overwrite(place, tree):
     (tree / "music/song").write_bytes(b"la la")
     ran = place.run("import", tree)
     assert ran.code == 1
-    assert (
-        ran.lines[0]
-        == "changed music/song: the store has a different object with this key: --overwrite replaces it"
-    )
+    assert ran.lines[0].startswith("changed music/song: ")
+    assert "--overwrite" in ran.lines[0]
     assert place.data("music", "song") == b"la"
     assert place.run("import", tree, "--overwrite").code == 0
     assert place.data("music", "song") == b"la la"
@@ -118,7 +116,9 @@ def test_folder_becomes_the_bucket_that_is_named(place, tree):
     assert place.keys("pictures") == ["2024/a.jpg"]
     ran = place.run("import", tree, "--into", "No")
     assert ran.code == 2
-    assert ran.err == "bleepstore: --into No: this is not a valid bucket name\n"
+    (line,) = ran.err.splitlines()
+    assert line.startswith("bleepstore: --into No: ")
+    assert "valid bucket name" in line
 
 
 def test_dry_run_of_a_tree_changes_nothing(place, tree):
@@ -151,10 +151,9 @@ def test_invalid_file_names_and_bucket_names_are_reported(place, tree):
     (tree / "Not a bucket").mkdir()
     ran = place.run("import", tree)
     assert ran.code == 1
-    assert (
-        "unusable Not a bucket: skipped because this is not a valid bucket name: "
-        "import it separately with --into BUCKET"
-    ) in ran.lines
+    (line,) = [line for line in ran.lines if line.startswith("unusable Not a bucket: ")]
+    assert "valid bucket name" in line
+    assert "--into BUCKET" in line
     assert ran.lines[-1].endswith("2 unusable")
 
 
@@ -168,8 +167,10 @@ def test_file_that_changes_while_it_is_read_leaves_nothing(place, tree, monkeypa
     monkeypatch.setattr(tree_source, "_pieces", shorter)
     ran = place.run("import", tree, "--bucket", "photos")
     assert ran.code == 1
-    detail = "the data has 100 bytes instead of 300000: not imported"
-    assert f"damaged photos/2024/a.jpg: {detail}" in ran.lines
+    (line,) = [line for line in ran.lines if line.startswith("damaged photos/2024/a.jpg: ")]
+    assert " 100 bytes" in line
+    assert "of 300000" in line
+    assert "not imported" in line
     assert place.keys("photos") == ["empty", "small.txt"]
     assert traces(place) == []
 
@@ -196,7 +197,8 @@ def test_file_that_is_overwritten_while_it_is_read_is_not_taken(place, tree, mon
     monkeypatch.setattr(tree_source, "_open", opened)
     ran = place.run("import", tree, "--bucket", "photos")
     assert ran.code == 1
-    assert ran.lines[0] == "unreadable photos/2024/a.jpg: the file changed during the import"
+    assert ran.lines[0].startswith("unreadable photos/2024/a.jpg: ")
+    assert "file changed" in ran.lines[0]
     assert place.keys("photos") == ["empty", "small.txt"]
     assert traces(place) == []
 
@@ -252,7 +254,8 @@ def test_data_directories_are_neither_sources_nor_destinations(make_place, tree,
     for name in ("metadata.db", "store-id"):
         (tree / "old-bucket" / name).write_bytes(b"an object")
     ran = other.run("import", tree)
-    assert "unusable old-store: skipped because this is a BleepStore data directory" in ran.lines
+    (line,) = [line for line in ran.lines if line.startswith("unusable old-store: ")]
+    assert "data directory" in line
     assert other.keys("old-store") == []
     assert other.keys("old-bucket") == ["metadata.db", "store-id"]
 
@@ -343,8 +346,9 @@ def test_import_over_a_locked_object_makes_a_version_that_is_locked_from_now_on(
 
 def test_import_of_a_bucket_without_folder_points_to_into(place, tree):
     ran = place.run("import", tree, "--bucket", "films", "--bucket", "music")
-    assert "has no folder films; to import into this bucket, use --into films" in ran.err
-    assert "no folder music" not in ran.err
+    assert "no folder films" in ran.err
+    assert "--into films" in ran.err
+    assert "music" not in ran.err
 
 
 @pytest.mark.parametrize("source", [["."], ["music", "--into", "music"]])

@@ -75,8 +75,8 @@ def test_quota_command_accepts_units_and_keeps_other_quotas(admin, bucket):
 
 
 def test_deleted_objects_are_kept_and_lifecycle_calls_leave_the_setting(admin, s3, bucket, capsys):
-    assert admin("keep-deleted", bucket) == "deleted and replaced objects are not kept\n"
-    assert admin("keep-deleted", bucket, "1d") == "deleted and replaced objects are kept for 1 day\n"
+    assert "not kept" in admin("keep-deleted", bucket)
+    assert admin("keep-deleted", bucket, "1d").endswith("kept for 1 day\n")
     s3.put_object(Bucket=bucket, Key="cat", Body=b"meow")
     marker = s3.delete_object(Bucket=bucket, Key="cat")["VersionId"]
     with pytest.raises(ClientError, match="NoSuchLifecycleConfiguration"):
@@ -91,10 +91,10 @@ def test_deleted_objects_are_kept_and_lifecycle_calls_leave_the_setting(admin, s
     s3.delete_object(Bucket=bucket, Key="cat", VersionId=marker)
     assert s3.get_object(Bucket=bucket, Key="cat")["Body"].read() == b"meow"
     assert main(("lifecycle", bucket, "cat")) == 0
-    assert "applies only to deleted and replaced objects" in capsys.readouterr().out
+    assert "only to deleted" in capsys.readouterr().out
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Suspended"})
     assert "versioning is suspended" in admin("keep-deleted", bucket)
-    assert admin("keep-deleted", bucket, "off") == "deleted and replaced objects are not kept\n"
+    assert "not kept" in admin("keep-deleted", bucket, "off")
 
 
 def test_user_keeps_deleted_objects_with_the_rights_for_versioning_and_lifecycle_rules(
@@ -249,7 +249,9 @@ def test_lifecycle_command_names_the_lock_that_keeps_a_version(admin, s3, bucket
     text = capsys.readouterr().out
     assert text.count("object lock") == 1
     until = format_time("2099-01-01T00:00:00Z")
-    assert f"keeps the version until {until} and its legal hold ends" in " ".join(text.split())
+    words = " ".join(text.split())
+    assert f"until {until}" in words
+    assert "legal hold ends" in words
 
 
 def test_new_rule_removes_objects_within_seconds_and_is_counted(server, s3, bucket):

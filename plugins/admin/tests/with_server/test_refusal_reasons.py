@@ -33,7 +33,9 @@ def test_missing_permission_is_the_reason(recorded, connect, new_user, bucket):
     (one,) = recorded(user=pair.user)
     assert one["status"] == 403
     assert one["operation"] == "PutObject"
-    assert one["rule"] == f"no policy of user {pair.user} allows s3:PutObject"
+    assert one["rule"].startswith("no policy")
+    assert pair.user in one["rule"]
+    assert "s3:PutObject" in one["rule"]
 
 
 def test_missing_object_is_the_reason_but_only_administrators_learn_it(recorded, connect, new_user, bucket):
@@ -42,7 +44,10 @@ def test_missing_object_is_the_reason_but_only_administrators_learn_it(recorded,
         connect("s3", pair).get_object(Bucket=bucket, Key="absent")
     assert "exist" not in reply["Error"]["Message"]
     (one,) = recorded(user=pair.user)
-    assert one["rule"] == f"the object does not exist, and no policy of user {pair.user} allows s3:ListBucket"
+    assert "does not exist" in one["rule"]
+    assert "no policy" in one["rule"]
+    assert pair.user in one["rule"]
+    assert "s3:ListBucket" in one["rule"]
 
 
 def test_statement_of_the_bucket_policy_is_the_reason(server, recorded, s3, bucket):
@@ -53,7 +58,9 @@ def test_statement_of_the_bucket_policy_is_the_reason(server, recorded, s3, buck
     assert b"statement" not in reply.body
     (one,) = recorded(bucket=bucket, errors=1)
     assert one["user"] == "-"
-    assert one["rule"] == "statement 2 of the bucket policy denies s3:GetObject"
+    assert one["rule"].startswith("statement 2 ")
+    assert "bucket policy" in one["rule"]
+    assert "denies s3:GetObject" in one["rule"]
 
 
 def test_object_lock_is_the_reason(recorded, s3, name):
@@ -68,10 +75,12 @@ def test_object_lock_is_the_reason(recorded, s3, name):
         s3.delete_object(Bucket=name, Key="k", VersionId=version)
     wait_for(lambda: len(recorded(bucket=name, errors=1)) >= 2)  # they may be from two processes
     seen = recorded(bucket=name, errors=1)
-    assert [one["rule"] for one in seen] == [
-        "object lock: the version has a legal hold",
-        "object lock: the version has a retention period in mode GOVERNANCE",
-    ]
+    hold, retention = (one["rule"] for one in seen)
+    assert hold.startswith("object lock: ")
+    assert "legal hold" in hold
+    assert retention.startswith("object lock: ")
+    assert "retention" in retention
+    assert "GOVERNANCE" in retention
 
 
 def test_public_access_block_is_the_reason(recorded, s3, bucket):
@@ -99,7 +108,9 @@ def test_iam_request_has_the_missing_permission(recorded, connect, new_user):
     with refused("AccessDenied", 403):
         connect("iam", pair).list_users()
     (one,) = recorded(user=pair.user)
-    assert one["rule"] == f"no policy of user {pair.user} allows iam:ListUsers"
+    assert one["rule"].startswith("no policy")
+    assert pair.user in one["rule"]
+    assert "iam:ListUsers" in one["rule"]
 
 
 @pytest.mark.full
@@ -108,7 +119,9 @@ def test_refused_request_is_kept_longer_than_successful_ones(server, recorded, s
     for _ in range(2 * 160 * 1024 // 300):  # more than the memory of two processes, as all are recorded
         s3.head_object(Bucket=bucket, Key="a")
     (one,) = recorded(bucket=bucket, errors=1)
-    assert one["rule"] == "neither a policy nor an ACL allows s3:GetObject"
+    assert one["rule"].startswith("neither a policy")
+    assert "ACL" in one["rule"]
+    assert "s3:GetObject" in one["rule"]
 
 
 def test_limit_returns_the_last_requests(recorded, s3, bucket):

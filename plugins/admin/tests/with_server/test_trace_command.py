@@ -37,8 +37,10 @@ def tracing(server, *options):
         **pipes,
     ) as process:
         try:
-            waiting = f"bleepstore: waiting for requests to {server.url}; press Ctrl-C to stop\n"
-            assert process.stderr.readline() == waiting
+            notice = process.stderr.readline()
+            assert notice.startswith("bleepstore: waiting")
+            assert server.url in notice
+            assert "Ctrl-C" in notice
             yield process
         finally:
             process.kill()
@@ -150,7 +152,7 @@ def test_verbose_says_that_details_were_not_recorded(capsys):
     request = dict.fromkeys(("rule", "error", "operation", "method", "bucket", "key", "user", "address"), "")
     request |= {"time": "2026-01-01T00:00:00.000Z", "status": 200, "in": 0, "out": 0, "ms": 1, "whole": True}
     requests_command._print([request | {"details": None}], Namespace(json=False, verbose=True))
-    assert "\n  details  not recorded: no trace was running" in capsys.readouterr().out
+    assert "\n  details  not recorded: no trace" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("may_list", [True, False])

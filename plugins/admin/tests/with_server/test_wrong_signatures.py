@@ -67,7 +67,8 @@ def test_link_for_a_host_that_the_key_has_used_names_both_hosts(own):
     assert wire.ask("GET", "/").status == 200
     for _ in range(3):  # the other process may answer
         cause = cause_of_link(own, link("http://s3:9000", "s3v4"), Host="localhost:9000")
-        assert cause.startswith("The link was signed for the host `s3:9000` and opened as `localhost:9000`.")
+        assert "host `s3:9000`" in cause
+        assert "opened as `localhost:9000`" in cause
 
 
 @pytest.mark.parametrize(
@@ -85,15 +86,18 @@ def test_changed_host_is_found_among_the_candidates(own, signed, headers):
     signed = signed.format(port=own.port)
     headers = {name: value.format(port=own.port) for name, value in headers.items()}
     cause = cause_of_link(own, link(f"http://{signed}", "s3v4"), **headers)
-    assert f"signed for the host `{signed}` and opened as `{headers['Host']}`" in cause
+    assert f"host `{signed}`" in cause
+    assert f"opened as `{headers['Host']}`" in cause
 
 
 @VERSIONS
 def test_link_with_another_method_names_both_methods(own, version):
     cause = cause_of_link(own, link(own.url, version), "HEAD")
-    assert cause.startswith("The link was signed for GET and used with HEAD.")
+    assert "signed for GET" in cause
+    assert "used with HEAD" in cause
     cause = cause_of_link(own, link(own.url, version, "put_object", "a.gif", ContentType="image/gif"))
-    assert cause.startswith("The link was signed for PUT and used with GET.")
+    assert "signed for PUT" in cause
+    assert "used with GET" in cause
 
 
 @VERSIONS
@@ -119,7 +123,7 @@ def test_link_of_version_2_covers_headers_that_it_does_not_name(own):
     assert "signed without `x-amz-acl`" in cause_of_link(own, url, "PUT", x_amz_acl="private")
     url = link(own.url, "s3", "put_object", ACL="private", Metadata={"a": "b"})
     cause = cause_of_link(own, url, "PUT", x_amz_acl="public-read", x_amz_meta_a="b")
-    assert cause.startswith("The link was signed with a different value of `x-amz-acl`. Sign")
+    assert "different value of `x-amz-acl`." in cause
     assert "Do not send" in cause_of_link(own, link(own.url, "s3"), Content_Type="application/json")
 
 

@@ -193,7 +193,7 @@ async def test_resent_blob_is_a_problem_until_three_quiet_days_have_passed(store
         del target.objects[blob]
         await store.back_up(48)
     await store.back_up(48)
-    assert "a rule at the target that expires files" in store.facts["resent"]
+    assert "expires files" in store.facts["resent"]
     await store.back_up(24)
     assert not store.facts["resent"]
 

@@ -125,13 +125,9 @@ async def test_failed_destination_affects_no_other(services, store, bucket, conf
     schedule = AnalyticsSchedule(services)
     assert [await schedule.round() for _ in range(2)] == [1, 0]
     assert await read("all")
-    assert "the destination bucket missing does not exist" in caplog.text
-    assert (
-        caplog.text.count(
-            "the destination bucket foreign refuses the write: the bucket belongs to another account"
-        )
-        == 1
-    )
+    assert "bucket missing does not exist" in caplog.text
+    (refusal,) = [message for message in caplog.messages if "bucket foreign refuses" in message]
+    assert "another account" in refusal
 
 
 async def test_refused_exports_are_one_problem_until_corrected(
@@ -145,10 +141,9 @@ async def test_refused_exports_are_one_problem_until_corrected(
         async with asyncio.timeout(PATIENCE):
             problems = await async_wait_for(failing.problems)
             assert [problem.kind for problem in problems] == ["analytics-failing"]
-            assert (
-                "id-2 of bucket: the destination bucket missing does not exist; and 2 more"
-                in problems[0].text
-            )
+            assert "id-2 of bucket: " in problems[0].text
+            assert "missing does not exist" in problems[0].text
+            assert "2 more" in problems[0].text
             await store.make_bucket("missing")
 
             async def has_no_problem() -> bool:

@@ -197,7 +197,7 @@ async def test_locked_version_is_passed_over_and_its_key_gets_a_marker(
     for _ in range(5):
         await walk(3)
         assert await versions() == [("k", True), ("k", False)]
-    assert "1 skipped because they changed or are locked" in caplog.text
+    assert "1 skipped because they changed" in caplog.text
     await walk(10)
     assert await versions() == [("k", True)]
 

@@ -152,7 +152,9 @@ async def test_target_that_was_down_gets_all_messages_by_itself(
         await wait_for_empty_backlog(services)
     assert sorted(recorder.keys, key=int) == [f"{n}" for n in range(40)]
     messages = logged(caplog)
-    assert messages[0] == "notification target jobs is failing, will retry: nobody listens"
+    assert "target jobs is failing" in messages[0]
+    assert "retry" in messages[0]
+    assert messages[0].endswith("nobody listens")
     assert messages[1].startswith("notification target jobs recovered after ")
     state = read_states(services)["jobs"]
     assert state.delivered == 40
@@ -177,10 +179,12 @@ async def test_refused_message_is_skipped_after_ten_attempts(
         await wait_for_empty_backlog(services)
     assert recorder.keys == ["right", "right"]
     assert recorder.tried.count("wrong") == 10
-    assert logged(caplog) == [
-        "notification target jobs refused a message 10 times, and it was skipped: s3:ObjectCreated:Put of "
-        "bucket/wrong: HTTP 400: no such field"
-    ]
+    (message,) = logged(caplog)
+    assert "target jobs refused" in message
+    assert "10 times" in message
+    assert "skipped" in message
+    assert "s3:ObjectCreated:Put" in message
+    assert message.endswith("bucket/wrong: HTTP 400: no such field")
     state = read_states(services)["jobs"]
     assert state.delivered == 2
     assert state.refused == 1

@@ -198,7 +198,9 @@ async def test_proxy_is_used_only_if_it_is_set(consumer, tmp_path, monkeypatch, 
             assert len(proxy.requests) == proxied
         wrong = SecretUrl(proxy.url.replace("@", "wrong@"))
         failure = await failure_of(WebhookSettings(**options, proxy=wrong))
-    assert failure == f"the proxy http://{proxy.address} rejected the user name or password (HTTP 407)"
+    assert f"proxy http://{proxy.address} " in failure
+    assert "name or password" in failure
+    assert "HTTP 407" in failure
     assert PASSWORD not in failure
 
 

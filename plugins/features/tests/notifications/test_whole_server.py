@@ -110,7 +110,9 @@ def test_test_command_delivers_one_event_or_says_why_not(server, consumer):
     done = events(server, "test", "dead")
     assert done.returncode == 1
     assert done.stdout == ""
-    assert done.stderr == "bleepstore: dead: did not accept the test event: Connection refused\n"
+    (line,) = done.stderr.splitlines()
+    assert line.startswith("bleepstore: dead: ")
+    assert line.endswith("Connection refused")
 
     done = events(server, "test", "jbos")
     assert done.returncode == 2

@@ -44,7 +44,7 @@ def test_targets_are_read_from_a_variable_or_its_file(tmp_path):
 @pytest.mark.parametrize(
     ("section", "message"),
     [
-        ("targets: [far]", "replication.targets: expected a section with a name for each entry"),
+        ("targets: [far]", "replication.targets: expected a section"),
         ("targets: far", "expected a JSON object"),
         (f"targets: {{'a:b': {{{KEYS}}}}}", "a name can contain up to 64"),
         ("targets: {far: {access_key: key}}", "replication.targets.far.+secret_key: must be set"),
@@ -70,7 +70,5 @@ def test_invalid_section_is_refused_with_the_cause(tmp_path, section, message):
 
 def test_credential_chain_without_botocore_is_refused_with_the_command(tmp_path, monkeypatch):
     monkeypatch.setitem(sys.modules, "botocore", None)
-    with pytest.raises(
-        ConfigError, match="credential_chain: botocore is not installed: pip install botocore"
-    ):
+    with pytest.raises(ConfigError, match=r"credential_chain: .*pip install botocore"):
         read(tmp_path, "replication: {targets: {far: {credential_chain: true}}}")

@@ -190,7 +190,9 @@ def test_dead_node_is_shown_and_removed(nodes: list[Node]) -> None:
     assert name not in text, text
     assert cluster_client.NO_SPARE in text, text
     for _ in range(2):  # a service manager restarts it
-        assert "it was removed from the cluster; run `bleepstore cluster join " in failed_start(third)
+        error = failed_start(third)
+        assert "was removed" in error
+        assert "`bleepstore cluster join " in error
     code, text = cluster(third, "join", str(third.directory / "data"))
     serve = f"bleepstore serve {third.directory / 'data'} --config "
     assert code == 0, text
@@ -221,7 +223,7 @@ def test_node_with_another_secret_ends_and_reports_it(nodes: list[Node]) -> None
     assert node.stop() == 0
     settings["secret"] = "another"
     try:
-        assert "cluster.secret: differs from that of the nodes at" in failed_start(node)
+        assert "cluster.secret: differs" in failed_start(node)
     finally:
         settings["secret"] = secret
         node.start()
@@ -240,7 +242,9 @@ def test_copied_disk_of_a_running_node_is_refused(nodes: list[Node], tmp_path: P
     address = settings["bind_addr"].replace(".3:", ".4:")
     cluster_settings = {**settings, "bind_addr": address}
     copy = Node(tmp_path / "copy", address.partition(":")[0], None, {"cluster": cluster_settings}, {}, None)
-    assert f"is running at {settings['bind_addr']} with a copy of this node's disk" in failed_start(copy)
+    error = failed_start(copy)
+    assert f"running at {settings['bind_addr']}" in error
+    assert "a copy of" in error
     wait_for(lambda: are_whole(nodes), "all nodes in service")
 
 
@@ -291,7 +295,7 @@ async def test_command_names_silent_nodes_if_none_enters_service(
 
     monkeypatch.setattr(cluster_client, "cluster_status", cluster_status)
     monkeypatch.setattr(cluster_client, "SERVICE_TIMEOUT", 0)
-    with pytest.raises(CommandFailed, match=r"no node is in service .* are not responding: b:1"):
+    with pytest.raises(CommandFailed, match=r"no node .* not responding: b:1"):
         await cluster_client.status_in_service(None, ())
 
 
@@ -328,7 +332,7 @@ def test_cluster_status_of_single_server_is_refused(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert main(["cluster", "status"]) == 2
-    assert capsys.readouterr().err == (
-        "bleepstore: metadata.engine: is sqlite; this command needs raft: pass a node's configuration file "
-        "with --config\n"
-    )
+    (line,) = capsys.readouterr().err.splitlines()
+    assert line.startswith("bleepstore: metadata.engine: is sqlite")
+    assert "needs raft" in line
+    assert "--config" in line

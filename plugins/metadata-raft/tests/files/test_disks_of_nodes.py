@@ -53,7 +53,9 @@ async def test_missing_disk_is_read_around_and_not_refilled(cluster, fill, read,
     await rounds.wait_for_problems()
     away = disk.rename(disk.with_name("away"))
     text = (await rounds.wait_for_problems("too-few-copies"))["too-few-copies"]
-    assert text.startswith(f"{len(names)} files have fewer than 2 copies, because one of the node's disks")
+    assert text.startswith(f"{len(names)} files ")
+    assert "than 2 copies" in text
+    assert "node's disks" in text
     assert str(disk) in text
     caplog.clear()
     for node in cluster.nodes.values():

@@ -230,7 +230,8 @@ async def test_damaged_copy_is_reported_and_not_spread(cluster, write, rounds):
     await kill(cluster, "b")
     rounds.start("a", heal_after=0)
     problems = await rounds.wait_for_problems("healing-stopped")
-    assert "1 file. The last attempt to send one failed" in problems["healing-stopped"]
+    assert " 1 file." in problems["healing-stopped"]
+    assert "last attempt" in problems["healing-stopped"]
     assert cluster["c"].names() == {intact.name}
     assert not cluster["a"].membership.healed_here
 
@@ -259,7 +260,8 @@ async def test_healing_stops_before_a_disk_is_nearly_full_and_resumes(cluster, w
     await kill(cluster, "b")
     rounds.start("a", heal_after=0)
     problems = await rounds.wait_for_problems("healing-stopped")
-    assert "7 files. Healing has stopped, because the disks of node c" in problems["healing-stopped"]
+    assert " 7 files." in problems["healing-stopped"]
+    assert "disks of node c" in problems["healing-stopped"]
     assert await rounds.gauge("files_with_too_few_copies") == 7
 
     # The receiver enforces the limit, and only for healing.

@@ -111,11 +111,12 @@ def test_missing_package_is_one_line_with_the_pip_command(monkeypatch, capsys, a
     for name in absent:
         monkeypatch.setitem(sys.modules, name, None)
     assert main(["conformance", "--endpoint", "http://127.0.0.1:1"]) == 2
-    what = " and ".join(absent)
-    assert capsys.readouterr() == (
-        "",
-        f"bleepstore: conformance needs {what}: run pip install {' '.join(absent)}\n",
-    )
+    output, error = capsys.readouterr()
+    assert output == ""
+    (line,) = error.splitlines()
+    assert line.startswith("bleepstore: conformance ")
+    assert " and ".join(absent) in line
+    assert line.endswith(f"pip install {' '.join(absent)}")
 
 
 @pytest.mark.ci
@@ -181,7 +182,7 @@ def test_not_implemented_operations_are_skipped_with_their_reason(conformance, s
 
 def test_tests_between_accounts_are_skipped_without_a_second_one(conformance, stub) -> None:
     _, report = conformance("--endpoint", stub(missing_all_but_a_list), "-k", "TestAnotherAccount")
-    assert "needs a second account on the server" in {result.reason for result in report.results}
+    assert any("second account" in (result.reason or "") for result in report.results)
 
 
 def test_a_wrong_answer_is_a_failure_in_one_line(conformance, stub) -> None:

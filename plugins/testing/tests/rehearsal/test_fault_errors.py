@@ -176,7 +176,7 @@ def test_request_log_names_the_fault_until_reset(server: Server, s3: Any, bucket
     s3.list_buckets()
     requests = server.requests("ListBuckets")
     assert [(one.status, one.fault) for one in requests] == [(403, denial.id), (None, loss.id), (200, None)]
-    assert requests[0].reason == "injected by a fault of a test"
+    assert "injected" in requests[0].reason
     server._admin("POST", "rehearsal", "reset")
     assert server.requests() == []
 

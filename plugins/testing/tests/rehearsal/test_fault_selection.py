@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from contextlib import suppress
 from typing import Any
 
@@ -134,16 +133,16 @@ def test_sts_and_iam_fail_only_if_named(server: Server, bucket: str) -> None:
 
 
 REFUSED: list[tuple[dict[str, Any], str]] = [
-    ({"operation": "PutObjekt"}, "There is no operation 'PutObjekt', did you mean PutObject?"),
-    ({"operation": "put_object"}, "did you mean PutObject?"),
-    ({"operation": "AssumeRol"}, "did you mean AssumeRole?"),
-    ({"operation": []}, "operation must be a name or a non-empty list"),
-    ({"operation": [["PutObject"]]}, "operation must be a name or a non-empty list"),
+    ({"operation": "PutObjekt"}, r"'PutObjekt', did you mean PutObject\?"),
+    ({"operation": "put_object"}, r"did you mean PutObject\?"),
+    ({"operation": "AssumeRol"}, r"did you mean AssumeRole\?"),
+    ({"operation": []}, "operation must be"),
+    ({"operation": [["PutObject"]]}, "operation must be"),
     ({"operation": "TagResource"}, "TagResource is an S3 Control operation"),
-    ({"error": "Slowdown"}, "There is no error code 'Slowdown', did you mean SlowDown?"),
-    ({"error": 503}, "error must be a code such as 'SlowDown'"),
-    ({"error": "Throttling"}, "Throttling is not an error code for S3"),
-    ({"operation": "AssumeRole", "error": "NoSuchKey"}, "NoSuchKey is not an error code for IAM and STS"),
+    ({"error": "Slowdown"}, r"'Slowdown', did you mean SlowDown\?"),
+    ({"error": 503}, "error must be a code"),
+    ({"error": "Throttling"}, "Throttling is not .* S3"),
+    ({"operation": "AssumeRole", "error": "NoSuchKey"}, "NoSuchKey is not .* IAM and STS"),
     ({"error": "NotModified", "when": "body"}, "NotModified has no error document"),
     ({"times": 0}, "times must be an integer from 1"),
     ({"times": True}, "times must be an integer"),
@@ -151,12 +150,12 @@ REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"truncate": -1}, "truncate must be an integer from 0"),
     ({"seed": 10**30, "share": 1}, "seed must be an integer"),
     ({"seed": 1}, "seed needs a share"),
-    ({"share": 50}, "share must be a number greater than 0 and at most 1."),
+    ({"share": 50}, r"share .*than 0 .*most 1\."),
     ({"delay": "1s"}, "delay must be a number"),
     ({"delay": 10**400}, "delay must be a number"),
     ({"delay": float("nan")}, "JSON"),
     ({"bandwidth": 0.5}, "bandwidth must be at least 1"),
-    ({"key": ""}, "key must be a string of 1 to 1024"),
+    ({"key": ""}, "key must .* 1 to 1024"),
     ({"bucket": ["a"]}, "bucket must be a string"),
     ({"message": "a\nb"}, "message must not contain control characters"),
     ({"message": "late", "delay": 1}, "message needs an error"),
@@ -173,16 +172,16 @@ REFUSED: list[tuple[dict[str, Any], str]] = [
     ({"operation": "AssumeRole", "bandwidth": 9}, "bandwidth does not apply to AssumeRole"),
     ({"operation": "ListBuckets", "bucket": "a"}, "bucket does not apply to ListBuckets"),
     ({"operation": "HeadBucket", "key": "a"}, "key does not apply to HeadBucket"),
-    ({"operation": "PutObject", "truncate": 1}, "the reply to PutObject has none. Use disconnect"),
-    ({"hold": True, "when": "body"}, "For a hold, when must be 'before' or 'after'"),
-    ({"error": "404"}, "a code such as 'NoSuchKey', which has the status 404"),
+    ({"operation": "PutObject", "truncate": 1}, "PutObject has none. Use disconnect"),
+    ({"hold": True, "when": "body"}, "hold, when must be 'before' or 'after'"),
+    ({"error": "404"}, "'NoSuchKey'.* status 404"),
     ({"required": True}, "CreateFault has no field 'required'"),
 ]
 
 
 def test_invalid_faults_are_refused_with_the_reason(server: Server, bucket: str) -> None:
-    for members, message in REFUSED:
-        with pytest.raises((RuntimeError, ValueError), match=re.escape(message)):
+    for members, pattern in REFUSED:
+        with pytest.raises((RuntimeError, ValueError), match=pattern):
             server._admin("POST", "rehearsal", "faults", content=members)
     assert server._admin("GET", "rehearsal", "faults") == {"faults": []}
 

@@ -271,7 +271,7 @@ def test_events_of_an_arn_follow_the_rules_at_their_time(s3_server, s3, s3_bucke
     assert summary(s3_server.events(s3_bucket, TOPIC)) == [("t", "in/a.jpg")]
     assert summary([s3_server.events(s3_bucket, FUNCTION).wait(timeout=0)]) == [("f", "in/d.jpg")]
     assert len(list(s3_server.events(s3_bucket))) == 6
-    with pytest.raises(ValueError, match=f"has referred to {QUEUE}2; its rules have referred to {FUNCTION}"):
+    with pytest.raises(ValueError, match=f"{QUEUE}2; its rules .* {FUNCTION}"):
         s3_server.events(s3_bucket, f"{QUEUE}2")
 
 

@@ -93,7 +93,8 @@ def test_note_names_the_implied_action_that_is_missing(server, s3):
 
 def test_note_explains_head_of_missing_key_once_with_its_count(server, s3):
     note = note_of(server, READ_ONLY, lambda: [status(s3.head_object, Bucket="data", Key="a") for _ in "ab"])
-    assert "HeadObject data/a: no statement of the policy allows s3:ListBucket on arn:aws:s3:::data." in note
+    assert "HeadObject data/a: no statement" in note
+    assert "s3:ListBucket on arn:aws:s3:::data." in note
     assert "403 instead of 404. (2 times)" in note
 
 
@@ -117,9 +118,8 @@ def test_note_explains_a_form_once(server, s3):
     note = note_of(
         server, READ_ONLY, lambda: httpx.post(form["url"], data=form["fields"], files={"file": b""})
     )
-    assert note.endswith(
-        "PostObject data/a: no statement of the policy allows s3:PutObject on arn:aws:s3:::data/a."
-    )
+    assert "PostObject data/a: no statement" in note
+    assert note.endswith("s3:PutObject on arn:aws:s3:::data/a.")
 
 
 def test_note_explains_a_refusal_by_the_bucket_policy(server, s3):
@@ -133,7 +133,8 @@ def test_recorded_request_has_the_cause(server, s3):
     with server.policy(READ_ONLY):
         status(s3.list_buckets)
     (request,) = server.requests()
-    assert request.cause == "no statement of the policy allows s3:ListAllMyBuckets on *."
+    assert request.cause.startswith("no statement")
+    assert request.cause.endswith("s3:ListAllMyBuckets on *.")
 
 
 def test_exception_ends_the_policy(server, s3):

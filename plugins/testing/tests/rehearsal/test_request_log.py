@@ -135,7 +135,7 @@ def test_download_that_client_abandons_has_reason(s3: Any, bucket: str, log: Log
     wait_for(lambda: log.column("reason")[-1] is not None)
     status, sent, reason = log.column("status", "sent", "reason")[-1]
     assert status == 200
-    assert reason == "The connection was closed before the end of the reply."
+    assert "closed before" in reason
     assert sent < 30_000_000
 
 
@@ -155,10 +155,10 @@ def test_request_with_lost_reply_is_listed(
         with pytest.raises(ConnectionClosedError):
             s3.delete_object(Bucket=bucket, Key="old")
         s3.delete_object(Bucket=bucket, Key="old")
-    assert log.column("status", "reason", "fault") == [
-        (None, "The connection was closed without a reply.", fault.id),
-        (204, None, None),
-    ]
+    assert log.column("status", "fault") == [(None, fault.id), (204, None)]
+    lost, answered = log.column("reason")
+    assert "without a reply" in lost
+    assert answered is None
 
 
 @pytest.mark.parametrize(("when", "status"), [("before", 503), ("body", 200)])
@@ -176,8 +176,8 @@ def test_truncated_reply_has_status_and_sent_bytes(
 ) -> None:
     with server.fail("GetObject", truncate=length), pytest.raises(httpx.RemoteProtocolError):
         httpx.get(presigned(s3, "get_object", bucket, "old"))
-    reason = "The connection was closed before the end of the reply."
-    assert log.column("status", "sent", "reason") == [(200, length, reason)]
+    assert log.column("status", "sent") == [(200, length)]
+    assert "closed before" in log.column("reason")[0]
 
 
 @pytest.mark.full

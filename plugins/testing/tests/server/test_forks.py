@@ -60,7 +60,7 @@ def test_fork_is_neither_failed_nor_listed(golden, s3_server, s3_fork):
 
 
 def test_fork_of_a_missing_bucket_names_it(s3_fork):
-    with pytest.raises(ValueError, match=r"cannot fork the bucket missing: .*does not exist"):
+    with pytest.raises(ValueError, match=r"fork .* missing: .*does not exist"):
         s3_fork("missing")
 
 

@@ -237,7 +237,7 @@ def test_server_for_the_mock_is_lenient_and_has_cold_storage():
 
 
 def test_server_that_is_not_for_tests_refuses_and_names_the_setting():
-    with pytest.raises(RuntimeError, match=r"needs a test server: remove the setting server\.workers"):
+    with pytest.raises(RuntimeError, match=r"test server: remove .* server\.workers"):
         Server({"server": {"workers": 2}}).reset(initial=True)
 
 

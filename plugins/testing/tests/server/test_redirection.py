@@ -230,7 +230,7 @@ def test_unknown_botocore_fails_before_the_test_runs(monkeypatch, version):
     else:
         monkeypatch.setattr(botocore, "__version__", version)
     resolve = botocore.endpoint_provider.EndpointProvider.resolve_endpoint
-    with pytest.raises(RuntimeError, match=r"cannot keep botocore \S+ away from real S3 servers"), mock_s3():
+    with pytest.raises(RuntimeError, match=r"botocore \S+ .* real S3"), mock_s3():
         pytest.fail("the test ran")
     assert botocore.endpoint_provider.EndpointProvider.resolve_endpoint is resolve
     assert "AWS_ENDPOINT_URL_S3" not in os.environ

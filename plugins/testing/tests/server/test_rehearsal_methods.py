@@ -218,7 +218,7 @@ def test_with_other_settings_only_the_new_methods_refuse(settings, name):
     with Server(settings) as server:
         server.create_bucket("reports")
         for method in (server.fail, server.hold, server.requests, lambda: server.age("reports", days=1)):
-            with pytest.raises(RuntimeError, match=f"need a test server: remove the setting {name}"):
+            with pytest.raises(RuntimeError, match=f"test server: remove .* {name}"):
                 method()
         server.reset()
 

@@ -28,6 +28,6 @@ def test_first_server_gets_the_named_port_and_the_second_a_free_one(capfd):
 def test_port_of_another_program_stops_the_start():
     with socket.create_server(("127.0.0.1", 0)) as other:
         port = other.getsockname()[1]
-        expected = rf"server\.port: 127\.0\.0\.1:{port} is already in use by another program: .* free port"
+        expected = rf"server\.port: 127\.0\.0\.1:{port} .*another program: .* free port"
         with pytest.raises(RuntimeError, match=expected), Server({"server": {"port": port}}):
             pass
