@@ -126,19 +126,18 @@ class SignatureV4(TimedAuthenticator):
         if not signer.cached:
             self._signers.add(signer)
 
-        chunk_signer = None
+        # Each request runs this, and an assignment is faster than a further keyword argument.
+        authentication = Authentication(identity=signer.identity)
+        authentication.signed_headers = signer.known
+        authentication.query_checksums_signed = claim.presigned
+        authentication.payload = claim.payload
+        authentication.plus_is_space = plus_is_space
+        authentication.query_headers = claim.query_headers
         if claim.payload in _SIGNED_STREAMING:
             # Each chunk of the body has its own signature, which is checked when the body is read.
             chunk_signer = RunningSignature(signer.key, claim.date, signer.scope, claim.signature)
-        return Authentication(
-            identity=signer.identity,
-            chunk_signer=chunk_signer,
-            signed_headers=signer.known,
-            query_checksums_signed=claim.presigned,
-            payload=claim.payload,
-            plus_is_space=plus_is_space,
-            query_headers=claim.query_headers,
-        )
+            authentication.chunk_signer = chunk_signer
+        return authentication
 
     def _mismatched(self, x: Exchange, claim: Claim, error: S3Error) -> Authentication:
         """Refuse a wrong signature. A lenient test server overrides this."""
