@@ -84,7 +84,8 @@ def request(
 
 
 @pytest.fixture(scope="session")
-def ask() -> Callable[..., Exchange]:
+def make_request() -> Callable[..., Exchange]:
+    """``make_request(method, target, headers)`` returns the exchange of a request."""
     return request
 
 
@@ -100,28 +101,30 @@ def sign_headers(
     key: tuple[str, str] = (ACCESS_KEY, SECRET_KEY),
 ) -> dict[str, str]:
     """The headers with a valid Authorization over all of them, or over those that ``signed`` names."""
-    given = {"host": "localhost", "x-amz-date": date, "x-amz-content-sha256": payload, **(headers or {})}
-    given = {name.lower(): value for name, value in given.items()}
-    signed = ";".join(sorted(given)) if signed is None else signed
+    defaults = {"host": "localhost", "x-amz-date": date, "x-amz-content-sha256": payload}
+    all_headers = defaults | {name.lower(): value for name, value in (headers or {}).items()}
+    signed = ";".join(sorted(all_headers)) if signed is None else signed
     path, _, query = target.partition("?")
     request = canonical_request(
         method,
         canonical_path(path),
         canonical_query(query),
-        canonical_headers(given, signed.split(";")),
+        canonical_headers(all_headers, signed.split(";")),
         signed,
         payload,
     )
+    access_key, secret_key = key
     scope = f"{date[:8]}/{region}/s3/aws4_request"
-    signature = sign(signing_key(key[1], date[:8], region), string_to_sign(date, scope, request))
-    given["authorization"] = (
-        f"AWS4-HMAC-SHA256 Credential={key[0]}/{scope}, SignedHeaders={signed}, Signature={signature}"
+    signature = sign(signing_key(secret_key, date[:8], region), string_to_sign(date, scope, request))
+    all_headers["authorization"] = (
+        f"AWS4-HMAC-SHA256 Credential={access_key}/{scope}, SignedHeaders={signed}, Signature={signature}"
     )
-    return given
+    return all_headers
 
 
 @pytest.fixture(scope="session")
 def signed() -> Callable[..., dict[str, str]]:
+    """``signed(method, target, headers)`` returns the headers with a valid Authorization."""
     return sign_headers
 
 
@@ -137,32 +140,33 @@ def sign_query(
     key: tuple[str, str] = (ACCESS_KEY, SECRET_KEY),
 ) -> str:
     """The target with a valid signature in its query."""
-    given = {"host": "localhost", **(headers or {})}
-    signed = ";".join(sorted(given)) if signed is None else signed
+    all_headers = {"host": "localhost", **(headers or {})}
+    signed = ";".join(sorted(all_headers)) if signed is None else signed
+    access_key, secret_key = key
     scope = f"{date[:8]}/us-east-1/s3/aws4_request"
-    more = {
+    parameters = {
         "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
-        "X-Amz-Credential": f"{key[0]}/{scope}",
+        "X-Amz-Credential": f"{access_key}/{scope}",
         "X-Amz-Date": date,
         "X-Amz-Expires": expires,
         "X-Amz-SignedHeaders": signed,
     }
     path, _, query = target.partition("?")
-    query = "&".join(
-        [query] * bool(query) + [f"{name}={quote(value, safe='')}" for name, value in more.items()]
-    )
+    signing_query = "&".join(f"{name}={quote(value, safe='')}" for name, value in parameters.items())
+    query = f"{query}&{signing_query}" if query else signing_query
     request = canonical_request(
         method,
         canonical_path(path),
         canonical_query(query),
-        canonical_headers(given, signed.split(";")),
+        canonical_headers(all_headers, signed.split(";")),
         signed,
         payload,
     )
-    signature = sign(signing_key(key[1], date[:8], "us-east-1"), string_to_sign(date, scope, request))
+    signature = sign(signing_key(secret_key, date[:8], "us-east-1"), string_to_sign(date, scope, request))
     return f"{path}?{query}&X-Amz-Signature={signature}"
 
 
 @pytest.fixture(scope="session")
 def presigned() -> Callable[..., str]:
+    """``presigned(method, target, headers)`` returns the target with a valid signature."""
     return sign_query

@@ -10,10 +10,15 @@ from bleepstore.settings import AuthSettings
 
 
 def test_each_key_pair_is_a_separate_account(accounts: Any) -> None:
-    found = [accounts.credentials(key)[0] for key in ("AKIAIOSFODNN7EXAMPLE", "second", "third")]
-    assert len({account.id for account in found}) == 3
-    assert [account.display_name for account in found] == ["first", "second", "third"]
-    assert accounts.first == found[0]
+    first, _ = accounts.credentials("AKIAIOSFODNN7EXAMPLE")
+    second, _ = accounts.credentials("second")
+    third, _ = accounts.credentials("third")
+
+    assert len({first.id, second.id, third.id}) == 3
+    assert first.display_name == "first"
+    assert second.display_name == "second"
+    assert third.display_name == "third"
+    assert accounts.first == first
 
 
 def test_unknown_key_has_no_account(accounts: Any) -> None:
@@ -22,10 +27,13 @@ def test_unknown_key_has_no_account(accounts: Any) -> None:
 
 
 def test_account_id_is_configured_or_derived_from_the_access_key(accounts: Any) -> None:
-    assert accounts.credentials("third")[0].id == "the third"
-    derived = accounts.credentials("second")[0].id
-    assert re.fullmatch("[0-9a-f]{64}", derived)
-    assert derived == canonical_id("second") != canonical_id("third")
+    with_configured_id, _ = accounts.credentials("third")
+    with_derived_id, _ = accounts.credentials("second")
+
+    assert with_configured_id.id == "the third"
+    assert re.fullmatch("[0-9a-f]{64}", with_derived_id.id)
+    assert with_derived_id.id == canonical_id("second")
+    assert with_derived_id.id != canonical_id("third")
 
 
 def test_accounts_are_found_by_id(accounts: Any) -> None:
@@ -34,7 +42,7 @@ def test_accounts_are_found_by_id(accounts: Any) -> None:
     assert accounts.by_id("") is None
 
 
-def test_accounts_are_found_by_address_without_case(accounts: Any) -> None:
+def test_accounts_are_found_by_email_address_in_any_case(accounts: Any) -> None:
     """Wire trap 57"""
     assert accounts.by_email("first@example.COM") == accounts.first
     assert accounts.by_email("") is None
@@ -54,7 +62,8 @@ def test_repr_of_an_account_hides_its_secret(accounts: Any, authenticator: Any) 
 
 
 def test_secrets_compare_by_value() -> None:
-    assert Secret("a") == Secret("a") != Secret("b")
+    assert Secret("a") == Secret("a")
+    assert Secret("a") != Secret("b")
     assert Secret("\xe9").matches("\xe9")
     assert not Secret("\xe9").matches("e")
     assert Secret("a") != "a"

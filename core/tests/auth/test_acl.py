@@ -12,6 +12,7 @@ from bleepstore.auth.policies.acl import ALL_USERS, AUTHENTICATED_USERS, LOG_DEL
 from bleepstore.auth.users.accounts import ConfiguredAccounts, canonical_id
 from bleepstore.errors import S3Error
 from bleepstore.metadata import BucketRecord
+from bleepstore.settings import AuthSettings
 from bleepstore.xml import read, write
 from bleepstore.xml.shapes import AccessControlPolicy, Grantee, Owner
 from bleepstore.xml.shapes import Grant as GrantElement
@@ -20,111 +21,123 @@ from hypothesis import strategies as st
 
 ME = canonical_id("AKIAIOSFODNN7EXAMPLE")
 OTHER = canonical_id("second")
-FULL = Grant(ME, "FULL_CONTROL")
+OWNER_GRANT = Grant(ME, "FULL_CONTROL")
 
 
 def bucket_of(owner: str) -> BucketRecord:
     return BucketRecord(id=1, name="b", owner=owner, region="us-east-1", created=0)
 
 
-def object_acl(ask: Any, headers: dict[str, str], *, bucket_owner: str = ME) -> Acl:
-    x = ask("PUT", "/b/k", headers)
+def object_acl(make_request: Any, headers: dict[str, str], *, bucket_owner: str = ME) -> Acl:
+    """The ACL of an object that ME uploads with these headers."""
+    x = make_request("PUT", "/b/k", headers)
     return acl.effective(acl.object_acl_from_headers(x, ME, bucket_of(bucket_owner)), ME)
 
 
-def bucket_acl(ask: Any, headers: dict[str, str], *, disabled: bool = False) -> Acl:
-    x = ask("PUT", "/b", headers)
+def bucket_acl(make_request: Any, headers: dict[str, str], *, disabled: bool = False) -> Acl:
+    """The ACL of a bucket that ME creates with these headers."""
+    x = make_request("PUT", "/b", headers)
     return acl.effective(acl.bucket_acl_from_headers(x, ME, disabled=disabled), ME)
 
 
-def code_of(call: Any, *arguments: Any, **more: Any) -> str:
-    with pytest.raises(S3Error) as caught:
-        call(*arguments, **more)
-    return caught.value.code
+def grant(permission: str, **grantee: str) -> GrantElement:
+    return GrantElement(grantee=Grantee(**grantee), permission=permission)
+
+
+def document(*grants: GrantElement, owner: str | None = ME) -> AccessControlPolicy:
+    return AccessControlPolicy(owner=None if owner is None else Owner(id=owner), grants=grants)
 
 
 # --- canned ---------------------------------------------------------------------------------------
 
-BOTH = {
-    "private": (),
-    "public-read": (Grant(ALL_USERS, "READ"),),
-    "public-read-write": (Grant(ALL_USERS, "READ"), Grant(ALL_USERS, "WRITE")),
-    "authenticated-read": (Grant(AUTHENTICATED_USERS, "READ"),),
-    "aws-exec-read": (),
-}
-LOGS = (Grant(LOG_DELIVERY, "WRITE"), Grant(LOG_DELIVERY, "READ_ACP"))
-
 
 @pytest.mark.parametrize(
     ("name", "grants"),
     [
-        *BOTH.items(),
-        ("log-delivery-write", LOGS),
+        ("private", ()),
+        ("public-read", (Grant(ALL_USERS, "READ"),)),
+        ("public-read-write", (Grant(ALL_USERS, "READ"), Grant(ALL_USERS, "WRITE"))),
+        ("authenticated-read", (Grant(AUTHENTICATED_USERS, "READ"),)),
+        ("aws-exec-read", ()),
+        ("log-delivery-write", (Grant(LOG_DELIVERY, "WRITE"), Grant(LOG_DELIVERY, "READ_ACP"))),
         ("bucket-owner-read", ()),
         ("bucket-owner-full-control", ()),
     ],
 )
-def test_canned_acl_of_a_bucket_gives_its_grants(ask: Any, name: str, grants: tuple[Grant, ...]) -> None:
-    assert bucket_acl(ask, {"x-amz-acl": name}) == Acl(ME, (FULL, *grants))
+def test_canned_acl_of_a_bucket_gives_its_grants(
+    make_request: Any, name: str, grants: tuple[Grant, ...]
+) -> None:
+    assert bucket_acl(make_request, {"x-amz-acl": name}) == Acl(ME, (OWNER_GRANT, *grants))
 
 
 @pytest.mark.parametrize(
     ("name", "grants"),
     [
-        *BOTH.items(),
+        ("private", ()),
+        ("public-read", (Grant(ALL_USERS, "READ"),)),
+        ("public-read-write", (Grant(ALL_USERS, "READ"), Grant(ALL_USERS, "WRITE"))),
+        ("authenticated-read", (Grant(AUTHENTICATED_USERS, "READ"),)),
+        ("aws-exec-read", ()),
         ("bucket-owner-read", (Grant(OTHER, "READ"),)),
         ("bucket-owner-full-control", (Grant(OTHER, "FULL_CONTROL"),)),
     ],
 )
 def test_canned_acl_of_an_object_gives_grants_to_the_bucket_owner(
-    ask: Any, name: str, grants: tuple[Grant, ...]
+    make_request: Any, name: str, grants: tuple[Grant, ...]
 ) -> None:
-    found = object_acl(ask, {"x-amz-acl": name}, bucket_owner=OTHER)
-    assert found == Acl(ME, (FULL, *grants))
+    result = object_acl(make_request, {"x-amz-acl": name}, bucket_owner=OTHER)
+    assert result == Acl(ME, (OWNER_GRANT, *grants))
 
 
 @pytest.mark.parametrize("name", ["bucket-owner-read", "bucket-owner-full-control"])
-def test_bucket_owner_needs_no_grant_on_its_own_object(ask: Any, name: str) -> None:
-    assert object_acl(ask, {"x-amz-acl": name}) == acl.private(ME)
+def test_bucket_owner_needs_no_grant_on_its_own_object(make_request: Any, name: str) -> None:
+    assert object_acl(make_request, {"x-amz-acl": name}) == acl.private(ME)
 
 
 @pytest.mark.parametrize("name", ["", "Private", "public", "public-read ,x", "\xe9", "log-delivery-write"])
-def test_an_unknown_canned_acl_is_refused(ask: Any, name: str) -> None:
-    assert code_of(object_acl, ask, {"x-amz-acl": name}) == "InvalidArgument"
+def test_unknown_canned_acl_is_refused(make_request: Any, name: str) -> None:
+    with pytest.raises(S3Error) as raised:
+        object_acl(make_request, {"x-amz-acl": name})
+    assert raised.value.code == "InvalidArgument"
 
 
-def test_default_acl_is_not_stored(ask: Any) -> None:
+def test_default_acl_is_not_stored(make_request: Any) -> None:
     """Wire trap 35"""
-    x = ask("PUT", "/b/k", {"x-amz-acl": "private"})
-    assert acl.object_acl_from_headers(x, ME, bucket_of(ME)) is None
-    assert acl.object_acl_from_headers(ask("PUT", "/b/k"), ME, bucket_of(ME)) is None
+    private = make_request("PUT", "/b/k", {"x-amz-acl": "private"})
+    without_acl = make_request("PUT", "/b/k")
+    assert acl.object_acl_from_headers(private, ME, bucket_of(ME)) is None
+    assert acl.object_acl_from_headers(without_acl, ME, bucket_of(ME)) is None
 
 
 # --- grants in headers ----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("header", "permission"), acl.GRANT_HEADERS.items())
-def test_grant_in_a_header_gives_that_permission(ask: Any, header: str, permission: str) -> None:
-    found = bucket_acl(ask, {header: f'id="{OTHER}"'})
-    assert found == Acl(ME, (Grant(OTHER, permission),))
+def test_grant_in_a_header_gives_that_permission(make_request: Any, header: str, permission: str) -> None:
+    result = bucket_acl(make_request, {header: f'id="{OTHER}"'})
+    assert result == Acl(ME, (Grant(OTHER, permission),))
 
 
-def test_grants_in_headers_name_ids_groups_and_addresses(ask: Any) -> None:
+def test_grants_in_headers_name_ids_groups_and_addresses(make_request: Any) -> None:
     """Wire trap 57"""
     value = f'id={OTHER} , uri="{ALL_USERS}",emailAddress=\'FIRST@example.com\', id="the third"'
-    found = object_acl(ask, {"x-amz-grant-read": value})
-    assert found.grants == tuple(Grant(name, "READ") for name in (OTHER, ALL_USERS, ME, "the third"))
-
-
-def test_group_is_named_as_in_the_examples_of_aws_cli(ask: Any) -> None:
-    assert bucket_acl(ask, {"x-amz-grant-write": f"URI={LOG_DELIVERY}"}).grants == (
-        Grant(LOG_DELIVERY, "WRITE"),
+    result = object_acl(make_request, {"x-amz-grant-read": value})
+    assert result.grants == (
+        Grant(OTHER, "READ"),
+        Grant(ALL_USERS, "READ"),
+        Grant(ME, "READ"),
+        Grant("the third", "READ"),
     )
 
 
-def test_repeated_grant_is_stored_once(ask: Any) -> None:
-    found = object_acl(ask, {"x-amz-grant-read": f"id={OTHER},emailAddress=second@example.com"})
-    assert found.grants == (Grant(OTHER, "READ"),)
+def test_group_is_named_as_in_the_examples_of_aws_cli(make_request: Any) -> None:
+    result = bucket_acl(make_request, {"x-amz-grant-write": f"URI={LOG_DELIVERY}"})
+    assert result.grants == (Grant(LOG_DELIVERY, "WRITE"),)
+
+
+def test_repeated_grant_is_stored_once(make_request: Any) -> None:
+    result = object_acl(make_request, {"x-amz-grant-read": f"id={OTHER},emailAddress=second@example.com"})
+    assert result.grants == (Grant(OTHER, "READ"),)
 
 
 @pytest.mark.parametrize(
@@ -145,92 +158,110 @@ def test_repeated_grant_is_stored_once(ask: Any) -> None:
         ("emailAddress=\xe9@example.com", "UnresolvableGrantByEmailAddress"),
     ],
 )
-def test_grant_to_an_unknown_grantee_is_refused(ask: Any, value: str, code: str) -> None:
+def test_grant_to_an_unknown_grantee_is_refused(make_request: Any, value: str, code: str) -> None:
     """Wire trap 57"""
-    assert code_of(object_acl, ask, {"x-amz-grant-read": value}) == code
+    with pytest.raises(S3Error) as raised:
+        object_acl(make_request, {"x-amz-grant-read": value})
+    assert raised.value.code == code
 
 
-def test_grants_beside_a_canned_acl_are_refused(ask: Any) -> None:
+def test_grants_together_with_a_canned_acl_are_refused(make_request: Any) -> None:
     headers = {"x-amz-acl": "private", "x-amz-grant-read": f"id={OTHER}"}
-    assert code_of(object_acl, ask, headers) == "InvalidRequest"
+    with pytest.raises(S3Error) as raised:
+        object_acl(make_request, headers)
+    assert raised.value.code == "InvalidRequest"
 
 
-def test_more_than_100_grants_are_refused(ask: Any) -> None:
-    document = AccessControlPolicy(
-        owner=Owner(id=ME),
-        grants=tuple(
-            GrantElement(grantee=Grantee(type="CanonicalUser", id=name), permission=permission)
-            for name in (f"account {n}" for n in range(21))
-            for permission in acl.PERMISSIONS
-        ),
-    )
-
-    class Everybody(ConfiguredAccounts):
+def test_more_than_100_grants_are_refused(make_request: Any) -> None:
+    class AnyAccount(ConfiguredAccounts):
         def by_id(self, canonical_id: str) -> Account | None:
             return Account(id=canonical_id, display_name="")
 
-    everybody = Everybody.__new__(Everybody)
-    assert code_of(acl.from_document, document, everybody, ME) == "InvalidRequest"
+    # 21 accounts with 5 permissions each
+    grants = [
+        grant(permission, type="CanonicalUser", id=f"account {number}")
+        for number in range(21)
+        for permission in acl.PERMISSIONS
+    ]
+
+    with pytest.raises(S3Error) as raised:
+        acl.from_document(document(*grants), AnyAccount(AuthSettings()), ME)
+
+    assert raised.value.code == "InvalidRequest"
 
 
 # --- documents --------------------------------------------------------------------------------------
 
 
-def document(*grants: tuple[dict[str, Any], str], owner: str | None = ME) -> AccessControlPolicy:
-    return AccessControlPolicy(
-        owner=None if owner is None else Owner(id=owner),
-        grants=tuple(
-            GrantElement(grantee=Grantee(**grantee), permission=permission) for grantee, permission in grants
-        ),
-    )
-
-
-def test_a_document_grants_to_ids_groups_and_addresses(accounts: Any) -> None:
+def test_acl_document_grants_to_ids_groups_and_addresses(accounts: Any) -> None:
     """Wire trap 57"""
-    found = acl.from_document(
-        document(
-            ({"type": "CanonicalUser", "id": OTHER}, "READ"),
-            ({"type": "Group", "uri": AUTHENTICATED_USERS}, "READ_ACP"),
-            ({"type": "AmazonCustomerByEmail", "email_address": "Second@Example.com"}, "WRITE_ACP"),
-        ),
-        accounts,
-        ME,
+    sent = document(
+        grant("READ", type="CanonicalUser", id=OTHER),
+        grant("READ_ACP", type="Group", uri=AUTHENTICATED_USERS),
+        grant("WRITE_ACP", type="AmazonCustomerByEmail", email_address="Second@Example.com"),
     )
-    assert found == Acl(
+
+    result = acl.from_document(sent, accounts, ME)
+
+    assert result == Acl(
         ME, (Grant(OTHER, "READ"), Grant(AUTHENTICATED_USERS, "READ_ACP"), Grant(OTHER, "WRITE_ACP"))
     )
 
 
 @pytest.mark.parametrize(
-    ("bad", "code"),
+    ("invalid", "code"),
     [
-        (document(owner=None), "MalformedACLError"),
-        (document(owner=OTHER), "AccessDenied"),
-        (document(owner=""), "AccessDenied"),
-        (AccessControlPolicy(owner=Owner(id=ME)), "MalformedACLError"),
-        (document(({"type": "CanonicalUser", "id": OTHER}, "EVERYTHING")), "MalformedACLError"),
-        (document(({"type": "CanonicalUser", "id": OTHER}, "read")), "MalformedACLError"),
-        (document(({"type": "CanonicalUser"}, "READ")), "MalformedACLError"),
-        (document(({"type": "Robot", "id": OTHER}, "READ")), "MalformedACLError"),
-        (document(({"id": OTHER}, "READ")), "MalformedACLError"),
-        (document(({"type": "Group", "id": OTHER}, "READ")), "MalformedACLError"),
-        (document(({"type": "CanonicalUser", "id": "unknown"}, "READ")), "InvalidArgument"),
-        (document(({"type": "CanonicalUser", "id": ALL_USERS}, "READ")), "InvalidArgument"),
-        (document(({"type": "Group", "uri": "http://example.com/"}, "READ")), "InvalidArgument"),
-        (
-            document(({"type": "AmazonCustomerByEmail", "email_address": "x@example.com"}, "READ")),
-            "UnresolvableGrantByEmailAddress",
+        pytest.param(document(owner=None), "MalformedACLError", id="no owner"),
+        pytest.param(document(owner=OTHER), "AccessDenied", id="other owner"),
+        pytest.param(document(owner=""), "AccessDenied", id="empty owner"),
+        pytest.param(AccessControlPolicy(owner=Owner(id=ME)), "MalformedACLError", id="no list of grants"),
+        pytest.param(
+            document(grant("EVERYTHING", type="CanonicalUser", id=OTHER)),
+            "MalformedACLError",
+            id="unknown permission",
         ),
-        (
+        pytest.param(
+            document(grant("read", type="CanonicalUser", id=OTHER)),
+            "MalformedACLError",
+            id="lower-case permission",
+        ),
+        pytest.param(
+            document(grant("READ", type="CanonicalUser")), "MalformedACLError", id="user without id"
+        ),
+        pytest.param(document(grant("READ", type="Robot", id=OTHER)), "MalformedACLError", id="unknown type"),
+        pytest.param(document(grant("READ", id=OTHER)), "MalformedACLError", id="no type"),
+        pytest.param(
+            document(grant("READ", type="Group", id=OTHER)), "MalformedACLError", id="group without URI"
+        ),
+        pytest.param(
+            document(grant("READ", type="CanonicalUser", id="unknown")), "InvalidArgument", id="unknown id"
+        ),
+        pytest.param(
+            document(grant("READ", type="CanonicalUser", id=ALL_USERS)), "InvalidArgument", id="group as id"
+        ),
+        pytest.param(
+            document(grant("READ", type="Group", uri="http://example.com/")),
+            "InvalidArgument",
+            id="unknown group",
+        ),
+        pytest.param(
+            document(grant("READ", type="AmazonCustomerByEmail", email_address="x@example.com")),
+            "UnresolvableGrantByEmailAddress",
+            id="unknown email address",
+        ),
+        pytest.param(
             AccessControlPolicy(owner=Owner(id=ME), grants=(GrantElement(permission="READ"),)),
             "MalformedACLError",
+            id="no grantee",
         ),
     ],
 )
-def test_acl_document_with_unknown_grantee_is_refused(
-    accounts: Any, bad: AccessControlPolicy, code: str
+def test_acl_document_with_invalid_owner_or_grant_is_refused(
+    accounts: Any, invalid: AccessControlPolicy, code: str
 ) -> None:
-    assert code_of(acl.from_document, bad, accounts, ME) == code
+    with pytest.raises(S3Error) as raised:
+        acl.from_document(invalid, accounts, ME)
+    assert raised.value.code == code
 
 
 GRANTS = st.builds(
@@ -243,16 +274,16 @@ GRANTS = st.builds(
 @given(st.lists(GRANTS, unique=True, max_size=20))
 def test_acl_is_equal_after_writing_and_reading_its_document(accounts: Any, grants: list[Grant]) -> None:
     """Wire trap 57"""
-    whole = Acl(ME, tuple(grants))
-    sent = write(acl.to_document(whole, accounts))
-    assert acl.from_document(read(AccessControlPolicy, sent), accounts, ME) == whole
+    original = Acl(ME, tuple(grants))
+    sent = write(acl.to_document(original, accounts))
+    assert acl.from_document(read(AccessControlPolicy, sent), accounts, ME) == original
     assert b"<DisplayName>first</DisplayName>" in sent
 
 
 @given(st.lists(GRANTS, max_size=20))
 def test_acl_is_equal_after_storing_and_loading(grants: list[Grant]) -> None:
-    whole = Acl(ME, tuple(grants))
-    assert acl.decode(acl.encode(whole)) == whole
+    original = Acl(ME, tuple(grants))
+    assert acl.decode(acl.encode(original)) == original
 
 
 def test_stored_acl_with_unknown_version_is_refused() -> None:
@@ -261,23 +292,23 @@ def test_stored_acl_with_unknown_version_is_refused() -> None:
 
 
 def test_grant_to_a_removed_account_is_still_listed(accounts: Any) -> None:
-    found = acl.to_document(Acl("gone", (Grant("gone too", "READ"),)), accounts)
-    assert found.owner.id == "gone"
-    assert found.owner.display_name is None
-    assert found.grants[0].grantee.id == "gone too"
+    listed = acl.to_document(Acl("gone", (Grant("gone too", "READ"),)), accounts)
+    assert listed.owner.id == "gone"
+    assert listed.owner.display_name is None
+    assert listed.grants[0].grantee.id == "gone too"
 
 
 # --- without ACLs -----------------------------------------------------------------------------------
 
 
-def put_without_acls(ask: Any, who: str, headers: dict[str, str]) -> None:
+def put_without_acls(make_request: Any, uploader: str, headers: dict[str, str]) -> None:
     """An upload to a bucket that ME owns."""
-    x = ask("PUT", "/b/k", headers)
-    x.authentication = Authentication(identity=Identity(account=Account(id=who, display_name="")))
+    x = make_request("PUT", "/b/k", headers)
+    x.authentication = Authentication(identity=Identity(account=Account(id=uploader, display_name="")))
     acl.check_acl_while_disabled(x, bucket_of(ME))
 
 
-@pytest.mark.parametrize("who", [ME, OTHER])
+@pytest.mark.parametrize("uploader", [ME, OTHER])
 @pytest.mark.parametrize(
     "headers",
     [
@@ -287,16 +318,19 @@ def put_without_acls(ask: Any, who: str, headers: dict[str, str]) -> None:
         {"x-amz-grant-full-control": 'emailAddress="first@example.com"'},
     ],
 )
-def test_without_acls_all_rights_for_the_bucket_owner_are_accepted(
-    ask: Any, who: str, headers: dict[str, str]
+def test_without_acls_full_control_for_the_bucket_owner_are_accepted(
+    make_request: Any, uploader: str, headers: dict[str, str]
 ) -> None:
-    put_without_acls(ask, who, headers)
+    put_without_acls(make_request, uploader, headers)
 
 
-def test_without_acls_private_is_accepted_only_from_the_bucket_owner(ask: Any) -> None:
+def test_without_acls_private_is_accepted_only_from_the_bucket_owner(make_request: Any) -> None:
     headers = {"x-amz-acl": "private"}
-    put_without_acls(ask, ME, headers)
-    assert code_of(put_without_acls, ask, OTHER, headers) == "AccessControlListNotSupported"
+    put_without_acls(make_request, ME, headers)
+
+    with pytest.raises(S3Error) as raised:
+        put_without_acls(make_request, OTHER, headers)
+    assert raised.value.code == "AccessControlListNotSupported"
 
 
 @pytest.mark.parametrize(
@@ -310,7 +344,12 @@ def test_without_acls_private_is_accepted_only_from_the_bucket_owner(ask: Any) -
         {"x-amz-grant-full-control": f"id={ME}", "x-amz-grant-read": f"id={ME}"},
     ],
 )
-def test_without_acls_every_other_acl_is_refused(ask: Any, headers: dict[str, str]) -> None:
-    for who in (ME, OTHER):
-        assert code_of(put_without_acls, ask, who, headers) == "AccessControlListNotSupported"
-    assert code_of(bucket_acl, ask, headers, disabled=True) == "InvalidBucketAclWithObjectOwnership"
+def test_without_acls_every_other_acl_is_refused(make_request: Any, headers: dict[str, str]) -> None:
+    for uploader in (ME, OTHER):
+        with pytest.raises(S3Error) as raised:
+            put_without_acls(make_request, uploader, headers)
+        assert raised.value.code == "AccessControlListNotSupported"
+
+    with pytest.raises(S3Error) as raised:
+        bucket_acl(make_request, headers, disabled=True)
+    assert raised.value.code == "InvalidBucketAclWithObjectOwnership"

@@ -23,14 +23,15 @@ OWNER = "bucket's owner"
 WRITER = "object's owner"
 STRANGER = "stranger"
 ROW = {row.name: row for row in ROWS}
-BUILT = {row.name for row in ROWS if row.handler is not None}
+IMPLEMENTED = {row.name for row in ROWS if row.handler is not None}
 
 LISTS = {"ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads", "HeadBucket"}
 READS = {"GetObject", "GetPart", "HeadObject", "GetObjectAttributes"}
 PUTS = {"PutObject", "PostObject", "CopyObject", "RenameObject", "CreateMultipartUpload"}
 DELETES = {"DeleteObject", "DeleteObjects"}
-BY_SIGNATURE = {"ListBuckets", "CreateBucket"}
-OF_UPLOADS = {
+ANY_ACCOUNT = {"ListBuckets", "CreateBucket"}
+"""Operations that every signed request may run."""
+UPLOAD_OPERATIONS = {
     "UploadPart",
     "UploadPartCopy",
     "CompleteMultipartUpload",
@@ -51,24 +52,28 @@ async def may(
     name: str | None,
     operation: str,
     *,
-    bucket: tuple[tuple[str, str], ...] = (),
-    object_: tuple[tuple[str, str], ...] = (),
-    upload: str | None = None,
+    bucket_grants: tuple[tuple[str, str], ...] = (),
+    object_grants: tuple[tuple[str, str], ...] = (),
+    initiator: str = WRITER,
     missing: bool = False,
     acls: bool = True,
 ) -> bool:
-    """Whether an account may run an operation on the writer's object in the owner's bucket."""
+    """Whether an account may run an operation on the writer's object in the owner's bucket.
+
+    Each grant is a pair of grantee and permission. ``name`` is None for an anonymous request.
+    """
     row = ROW[operation]
-    loads = Load.OBJECT if operation == "GetPart" else row.loads  # it asks about the object of its upload
-    held = BucketRecord(
+    # GetPart is authorized for the object of its upload.
+    loads = Load.OBJECT if operation == "GetPart" else row.loads
+    bucket_record = BucketRecord(
         id=1,
         name="b",
         owner=OWNER,
         region="us-east-1",
         created=0,
-        acl=grants(OWNER, *bucket) if bucket else None,
+        acl=grants(OWNER, *bucket_grants) if bucket_grants else None,
     )
-    found = ObjectRecord(
+    object_record = ObjectRecord(
         bucket=1,
         key="k",
         seq=1,
@@ -76,14 +81,16 @@ async def may(
         size=0,
         etag="",
         modified=0,
-        properties=ObjectProperties(owner=WRITER, acl=grants(WRITER, *object_) if object_ else None),
+        properties=ObjectProperties(
+            owner=WRITER, acl=grants(WRITER, *object_grants) if object_grants else None
+        ),
     )
-    pending = UploadRecord(
+    upload_record = UploadRecord(
         id="u",
         bucket=1,
         key="k",
         properties=ObjectProperties(owner=WRITER),
-        initiator=upload or WRITER,
+        initiator=initiator,
         created=0,
         algorithm=None,
         checksum_type=None,
@@ -93,9 +100,9 @@ async def may(
     access = Access(
         identity=identity(name),
         permission=row.permission,
-        bucket=None if row.loads is Load.NOTHING else held,
-        object=found if loads in (Load.OBJECT, Load.OBJECT_DATA) and not missing else None,
-        upload=pending if loads is Load.UPLOAD else None,
+        bucket=None if row.loads is Load.NOTHING else bucket_record,
+        object=object_record if loads in (Load.OBJECT, Load.OBJECT_DATA) and not missing else None,
+        upload=upload_record if loads is Load.UPLOAD else None,
         key="k" if row.scope is Scope.OBJECT else None,
         exchange=SimpleNamespace(operation=row, services=SimpleNamespace(dialect=None)),  # type: ignore[arg-type]
     )
@@ -104,19 +111,19 @@ async def may(
     return decision is Decision.ALLOW
 
 
-async def allowed(name: str | None, **given: Any) -> set[str]:
+async def allowed_operations(name: str | None, **situation: Any) -> set[str]:
     """The implemented operations that an account may run."""
-    return {operation for operation in BUILT if await may(name, operation, **given)}
+    return {operation for operation in IMPLEMENTED if await may(name, operation, **situation)}
 
 
-BUCKET_RIGHTS = {
+ALLOWED_BY_BUCKET_GRANT = {
     "READ": LISTS,
     "WRITE": PUTS | DELETES,
     "READ_ACP": {"GetBucketAcl"},
     "WRITE_ACP": {"PutBucketAcl"},
     "FULL_CONTROL": LISTS | PUTS | DELETES | {"GetBucketAcl", "PutBucketAcl"},
 }
-OBJECT_RIGHTS = {
+ALLOWED_BY_OBJECT_GRANT = {
     "READ": READS,
     "WRITE": set[str](),
     "READ_ACP": {"GetObjectAcl"},
@@ -125,65 +132,74 @@ OBJECT_RIGHTS = {
 }
 
 
-@pytest.mark.parametrize("right", BUCKET_RIGHTS)
-async def test_grant_on_a_bucket_allows_the_documented_operations(right: str) -> None:
-    found = await allowed(STRANGER, bucket=((STRANGER, right),))
-    assert found == BUCKET_RIGHTS[right] | BY_SIGNATURE
+@pytest.mark.parametrize("permission", ALLOWED_BY_BUCKET_GRANT)
+async def test_grant_on_a_bucket_allows_the_documented_operations(permission: str) -> None:
+    allowed = await allowed_operations(STRANGER, bucket_grants=((STRANGER, permission),))
+    assert allowed == ALLOWED_BY_BUCKET_GRANT[permission] | ANY_ACCOUNT
 
 
-@pytest.mark.parametrize("right", OBJECT_RIGHTS)
-async def test_grant_on_an_object_allows_the_documented_operations(right: str) -> None:
-    found = await allowed(STRANGER, object_=((STRANGER, right),))
-    assert found == OBJECT_RIGHTS[right] | BY_SIGNATURE
+@pytest.mark.parametrize("permission", ALLOWED_BY_OBJECT_GRANT)
+async def test_grant_on_an_object_allows_the_documented_operations(permission: str) -> None:
+    allowed = await allowed_operations(STRANGER, object_grants=((STRANGER, permission),))
+    assert allowed == ALLOWED_BY_OBJECT_GRANT[permission] | ANY_ACCOUNT
 
 
-@pytest.mark.parametrize("right", acl.PERMISSIONS)
-async def test_grant_to_another_account_allows_nothing(right: str) -> None:
+@pytest.mark.parametrize("permission", acl.PERMISSIONS)
+async def test_grant_to_another_account_allows_nothing(permission: str) -> None:
     for grantee in ("somebody else", LOG_DELIVERY, STRANGER.upper(), ""):
-        granted = ((grantee, right),)
-        assert await allowed(STRANGER, bucket=granted, object_=granted) == BY_SIGNATURE
-        assert await allowed(None, bucket=granted, object_=granted) == set()
+        granted = ((grantee, permission),)
+        assert await allowed_operations(STRANGER, bucket_grants=granted, object_grants=granted) == ANY_ACCOUNT
+        assert await allowed_operations(None, bucket_grants=granted, object_grants=granted) == set()
 
 
-@pytest.mark.parametrize("right", BUCKET_RIGHTS)
-async def test_grant_to_all_users_includes_anonymous_requests(right: str) -> None:
-    granted = ((ALL_USERS, right),)
-    opened = BUCKET_RIGHTS[right] | OBJECT_RIGHTS[right]
-    assert await allowed(STRANGER, bucket=granted, object_=granted) == opened | BY_SIGNATURE
-    assert await allowed(None, bucket=granted, object_=granted) == opened
+@pytest.mark.parametrize("permission", ALLOWED_BY_BUCKET_GRANT)
+async def test_grant_to_all_users_includes_anonymous_requests(permission: str) -> None:
+    granted = ((ALL_USERS, permission),)
+    documented = ALLOWED_BY_BUCKET_GRANT[permission] | ALLOWED_BY_OBJECT_GRANT[permission]
+
+    for_stranger = await allowed_operations(STRANGER, bucket_grants=granted, object_grants=granted)
+    for_anonymous = await allowed_operations(None, bucket_grants=granted, object_grants=granted)
+
+    assert for_stranger == documented | ANY_ACCOUNT
+    assert for_anonymous == documented
 
 
-@pytest.mark.parametrize("right", BUCKET_RIGHTS)
-async def test_grant_to_authenticated_users_excludes_anonymous_requests(right: str) -> None:
-    granted = ((AUTHENTICATED_USERS, right),)
-    opened = BUCKET_RIGHTS[right] | OBJECT_RIGHTS[right]
-    assert await allowed(STRANGER, bucket=granted, object_=granted) == opened | BY_SIGNATURE
-    assert await allowed(None, bucket=granted, object_=granted) == set()
+@pytest.mark.parametrize("permission", ALLOWED_BY_BUCKET_GRANT)
+async def test_grant_to_authenticated_users_excludes_anonymous_requests(permission: str) -> None:
+    granted = ((AUTHENTICATED_USERS, permission),)
+    documented = ALLOWED_BY_BUCKET_GRANT[permission] | ALLOWED_BY_OBJECT_GRANT[permission]
+
+    for_stranger = await allowed_operations(STRANGER, bucket_grants=granted, object_grants=granted)
+    for_anonymous = await allowed_operations(None, bucket_grants=granted, object_grants=granted)
+
+    assert for_stranger == documented | ANY_ACCOUNT
+    assert for_anonymous == set()
 
 
 async def test_without_a_grant_nothing_is_allowed() -> None:
-    assert await allowed(STRANGER) == BY_SIGNATURE
-    assert await allowed(None) == set()
+    assert await allowed_operations(STRANGER) == ANY_ACCOUNT
+    assert await allowed_operations(None) == set()
 
 
-async def test_bucket_owner_has_all_rights_to_bucket_but_reads_no_object_of_another_account() -> None:
-    closed = READS | {"GetObjectAcl", "PutObjectAcl"}
-    kept = {"UploadPart", "UploadPartCopy", "CompleteMultipartUpload"}
-    assert await allowed(OWNER) == BUILT - closed - kept
-    assert await allowed(OWNER, bucket=((STRANGER, "FULL_CONTROL"),)) == BUILT - closed - kept
+async def test_bucket_owner_controls_the_bucket_but_reads_no_object_of_another_account() -> None:
+    object_reads_and_acls = READS | {"GetObjectAcl", "PutObjectAcl"}
+    upload_writes = {"UploadPart", "UploadPartCopy", "CompleteMultipartUpload"}
+    expected = IMPLEMENTED - object_reads_and_acls - upload_writes
+    assert await allowed_operations(OWNER) == expected
+    assert await allowed_operations(OWNER, bucket_grants=((STRANGER, "FULL_CONTROL"),)) == expected
 
 
-async def test_object_owner_has_all_rights_to_object_but_not_to_bucket() -> None:
+async def test_object_owner_controls_the_object_but_not_the_bucket() -> None:
     tags = {"GetObjectTagging", "PutObjectTagging", "DeleteObjectTagging"}
-    own = READS | {"GetObjectAcl", "PutObjectAcl"} | tags
-    locks = {name for name in BUILT if ROW[name].permission.on is Scope.OBJECT} - own
-    assert await allowed(WRITER) == own | locks | BY_SIGNATURE
+    granted = READS | {"GetObjectAcl", "PutObjectAcl"} | tags
+    locks = {name for name in IMPLEMENTED if ROW[name].permission.on is Scope.OBJECT} - granted
+    assert await allowed_operations(WRITER) == granted | locks | ANY_ACCOUNT
 
 
 async def test_owner_operations_are_not_allowed_by_grants() -> None:
     everything = ((STRANGER, "FULL_CONTROL"), (ALL_USERS, "FULL_CONTROL"))
     for operation in ("DeleteBucket", "PutBucketTagging", "GetBucketLocation", "PutObjectTagging"):
-        assert not await may(STRANGER, operation, bucket=everything, object_=everything)
+        assert not await may(STRANGER, operation, bucket_grants=everything, object_grants=everything)
 
 
 async def test_missing_object_counts_as_the_bucket_owners() -> None:
@@ -195,35 +211,35 @@ async def test_missing_object_counts_as_the_bucket_owners() -> None:
 
 
 async def test_initiator_with_write_permission_may_continue_its_upload() -> None:
-    for operation in OF_UPLOADS:
-        assert await may(STRANGER, operation, upload=STRANGER, bucket=((STRANGER, "WRITE"),))
+    for operation in UPLOAD_OPERATIONS:
+        assert await may(STRANGER, operation, initiator=STRANGER, bucket_grants=((STRANGER, "WRITE"),))
 
 
 async def test_initiator_without_write_permission_may_not_continue_its_upload() -> None:
-    for operation in OF_UPLOADS:
-        assert not await may(STRANGER, operation, upload=STRANGER)
+    for operation in UPLOAD_OPERATIONS:
+        assert not await may(STRANGER, operation, initiator=STRANGER)
 
 
 async def test_write_permission_gives_no_access_to_the_upload_of_another_account() -> None:
-    """A right to write to a bucket must not allow uploading data in the name of another account."""
+    """Permission to write to a bucket must not allow uploading data in the name of another account."""
     for name in (STRANGER, None):
-        for operation in OF_UPLOADS:
+        for operation in UPLOAD_OPERATIONS:
             granted = ((ALL_USERS, "FULL_CONTROL"), (STRANGER, "FULL_CONTROL"))
-            assert not await may(name, operation, upload=WRITER, bucket=granted)
+            assert not await may(name, operation, initiator=WRITER, bucket_grants=granted)
 
 
 async def test_bucket_owner_can_only_list_and_abort_uploads_of_other_accounts() -> None:
-    found = {operation for operation in OF_UPLOADS if await may(OWNER, operation, upload=WRITER)}
-    assert found == {"AbortMultipartUpload", "ListParts"}
+    allowed = {operation for operation in UPLOAD_OPERATIONS if await may(OWNER, operation, initiator=WRITER)}
+    assert allowed == {"AbortMultipartUpload", "ListParts"}
 
 
 # --- without ACLs ------------------------------------------------------------------------------------
 
 
-async def test_without_acls_only_the_bucket_owner_has_rights() -> None:
+async def test_without_acls_only_the_bucket_owner_has_permissions() -> None:
     everything = ((ALL_USERS, "FULL_CONTROL"), (STRANGER, "FULL_CONTROL"))
-    given: dict[str, Any] = {"bucket": everything, "object_": everything, "acls": False}
-    assert await allowed(OWNER, upload=OWNER, **given) == BUILT
-    assert await allowed(STRANGER, **given) == BY_SIGNATURE
-    assert await allowed(WRITER, **given) == BY_SIGNATURE
-    assert await allowed(None, **given) == set()
+    situation: dict[str, Any] = {"bucket_grants": everything, "object_grants": everything, "acls": False}
+    assert await allowed_operations(OWNER, initiator=OWNER, **situation) == IMPLEMENTED
+    assert await allowed_operations(STRANGER, **situation) == ANY_ACCOUNT
+    assert await allowed_operations(WRITER, **situation) == ANY_ACCOUNT
+    assert await allowed_operations(None, **situation) == set()

@@ -16,7 +16,7 @@ from bleepstore.metadata import ObjectProperties
 from built_in_operations import ROWS
 
 BUCKET = "b"
-ALLOW: dict[str, Any] = {
+PUBLIC_READ: dict[str, Any] = {
     "Effect": "Allow",
     "Principal": "*",
     "Action": "s3:GetObject",
@@ -29,12 +29,14 @@ def document(*statements: dict[str, Any], **more: Any) -> bytes:
 
 
 @pytest.fixture
-def decide(accounts, ask):
+def decide(accounts, make_request):
+    """Returns a policy's decision about a request, by default an anonymous GetObject of ``b/k``."""
+
     def decide(
         *statements: dict[str, Any],
         action: str = "s3:GetObject",
         key: str | None = "k",
-        who: str | None = None,
+        access_key: str | None = None,
         target: str = "/b/k",
         headers: dict[str, str] | None = None,
         client: str = "127.0.0.1",
@@ -46,12 +48,14 @@ def decide(accounts, ask):
         version: str | None = None,
         related: tuple[str, ...] = (),
     ) -> Decision:
-        x = ask("GET", target, headers, operation=operation)
+        x = make_request("GET", target, headers, operation=operation)
         x.client = client
         x.scheme = scheme
         identity = ANONYMOUS
-        if who is not None:
-            identity = Identity(account=accounts.credentials(who)[0], access_key=who, signature=signature)
+        if access_key is not None:
+            identity = Identity(
+                account=accounts.credentials(access_key)[0], access_key=access_key, signature=signature
+            )
         x.authentication = Authentication(identity=identity, payload=payload)
         access = Access(
             identity=identity,
@@ -68,7 +72,8 @@ def decide(accounts, ask):
 
 
 def statement(**changes: Any) -> dict[str, Any]:
-    return {name: value for name, value in {**ALLOW, **changes}.items() if value is not None}
+    """PUBLIC_READ with these changes. None removes an element."""
+    return {name: value for name, value in {**PUBLIC_READ, **changes}.items() if value is not None}
 
 
 LIST: dict[str, Any] = {"action": "s3:ListBucket", "operation": "ListObjectsV2", "key": None}
@@ -77,13 +82,13 @@ EVERYTHING: dict[str, Any] = {"Action": "s3:*", "Resource": ["arn:aws:s3:::b", "
 
 
 def test_policy_abstains_if_no_statement_matches(decide):
-    assert decide(ALLOW, action="s3:PutObject") is Decision.ABSTAIN
-    assert decide(ALLOW, key=None) is Decision.ABSTAIN
+    assert decide(PUBLIC_READ, action="s3:PutObject") is Decision.ABSTAIN
+    assert decide(PUBLIC_READ, key=None) is Decision.ABSTAIN
     assert decide(statement(Resource="arn:aws:s3:::b/public/*")) is Decision.ABSTAIN
 
 
 def test_allow_for_everyone_includes_anonymous_requests(decide):
-    assert decide(ALLOW) is Decision.ALLOW
+    assert decide(PUBLIC_READ) is Decision.ALLOW
     assert decide(statement(Principal={"AWS": ["*"]})) is Decision.ALLOW
     assert decide(statement(Action=["s3:Get*"])) is Decision.ALLOW
     assert decide(statement(Action="S3:GETOBJECT")) is Decision.ALLOW
@@ -91,8 +96,8 @@ def test_allow_for_everyone_includes_anonymous_requests(decide):
 
 def test_deny_has_priority_in_any_order_of_statements(decide):
     deny = statement(Effect="Deny", Resource="arn:aws:s3:::b/k")
-    assert decide(ALLOW, deny) is Decision.DENY
-    assert decide(deny, ALLOW) is Decision.DENY
+    assert decide(PUBLIC_READ, deny) is Decision.DENY
+    assert decide(deny, PUBLIC_READ) is Decision.DENY
 
 
 @pytest.mark.parametrize(
@@ -106,16 +111,16 @@ def test_deny_has_priority_in_any_order_of_statements(decide):
     ],
 )
 def test_principal_is_an_account_id_or_an_arn(decide, principal):
-    assert decide(statement(Principal=principal), who="third") is Decision.ALLOW
-    assert decide(statement(Principal=principal), who="second") is Decision.ABSTAIN
+    assert decide(statement(Principal=principal), access_key="third") is Decision.ALLOW
+    assert decide(statement(Principal=principal), access_key="second") is Decision.ABSTAIN
     assert decide(statement(Principal=principal)) is Decision.ABSTAIN
 
 
 def test_deny_with_not_principal_excepts_the_named_accounts(decide):
     deny = statement(Effect="Deny", Principal=None, NotPrincipal={"AWS": "the third"})
-    assert decide(deny, who="second") is Decision.DENY
+    assert decide(deny, access_key="second") is Decision.DENY
     assert decide(deny) is Decision.DENY
-    assert decide(deny, ALLOW, who="third") is Decision.ALLOW
+    assert decide(deny, PUBLIC_READ, access_key="third") is Decision.ALLOW
 
 
 def test_not_action_and_not_resource_match_everything_else(decide):
@@ -125,100 +130,287 @@ def test_not_action_and_not_resource_match_everything_else(decide):
 
 
 @pytest.mark.parametrize(
-    ("condition", "facts", "holds"),
+    ("condition", "request_fields", "expected"),
     [
-        ({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}, {"client": "10.1.2.3"}, True),
-        ({"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "fd00::/8"]}}, {"client": "fd00::1"}, True),
-        ({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}, {"client": "192.168.0.1"}, False),
-        ({"NotIpAddress": {"aws:SourceIp": "10.0.0.0/8"}}, {"client": "10.1.2.3"}, False),
-        ({"Bool": {"aws:SecureTransport": "true"}}, {"scheme": "https"}, True),
-        ({"Bool": {"aws:SecureTransport": True}}, {"scheme": "http"}, False),
-        ({"StringEquals": {"s3:prefix": ["", "home/"]}}, {**LIST, "target": "/b?prefix=home/"}, True),
-        ({"StringEquals": {"s3:prefix": "home/"}}, {**LIST, "target": "/b?prefix=home"}, False),
-        ({"StringEquals": {"s3:prefix": "home/"}}, {**LIST, "target": "/b"}, False),
-        ({"StringEqualsIfExists": {"s3:prefix": "home/"}}, {**LIST, "target": "/b"}, True),
-        ({"StringNotEquals": {"s3:x-amz-acl": "private"}}, {}, True),
-        (
+        pytest.param(
+            {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}},
+            {"client": "10.1.2.3"},
+            Decision.ALLOW,
+            id="address in network",
+        ),
+        pytest.param(
+            {"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "fd00::/8"]}},
+            {"client": "fd00::1"},
+            Decision.ALLOW,
+            id="IPv6 address in second network",
+        ),
+        pytest.param(
+            {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}},
+            {"client": "192.168.0.1"},
+            Decision.ABSTAIN,
+            id="address outside network",
+        ),
+        pytest.param(
+            {"NotIpAddress": {"aws:SourceIp": "10.0.0.0/8"}},
+            {"client": "10.1.2.3"},
+            Decision.ABSTAIN,
+            id="NotIpAddress in network",
+        ),
+        pytest.param(
+            {"Bool": {"aws:SecureTransport": "true"}}, {"scheme": "https"}, Decision.ALLOW, id="HTTPS"
+        ),
+        pytest.param(
+            {"Bool": {"aws:SecureTransport": True}}, {"scheme": "http"}, Decision.ABSTAIN, id="HTTP"
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:prefix": ["", "home/"]}},
+            {**LIST, "target": "/b?prefix=home/"},
+            Decision.ALLOW,
+            id="prefix in list",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:prefix": "home/"}},
+            {**LIST, "target": "/b?prefix=home"},
+            Decision.ABSTAIN,
+            id="other prefix",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:prefix": "home/"}},
+            {**LIST, "target": "/b"},
+            Decision.ABSTAIN,
+            id="missing prefix",
+        ),
+        pytest.param(
+            {"StringEqualsIfExists": {"s3:prefix": "home/"}},
+            {**LIST, "target": "/b"},
+            Decision.ALLOW,
+            id="IfExists with missing prefix",
+        ),
+        pytest.param(
+            {"StringNotEquals": {"s3:x-amz-acl": "private"}},
+            {},
+            Decision.ALLOW,
+            id="NotEquals with missing header",
+        ),
+        pytest.param(
             {"StringNotEquals": {"s3:x-amz-acl": "private"}},
             {**PUT, "headers": {"x-amz-acl": "private"}},
-            False,
+            Decision.ABSTAIN,
+            id="NotEquals with equal header",
         ),
-        (
+        pytest.param(
             {"StringLike": {"aws:Referer": "http://a.example/*"}},
             {"headers": {"referer": "http://a.example/x"}},
-            True,
+            Decision.ALLOW,
+            id="matching referer",
         ),
-        (
+        pytest.param(
             {"StringLike": {"aws:Referer": "http://a.example/*"}},
             {"headers": {"referer": "http://b.example/"}},
-            False,
+            Decision.ABSTAIN,
+            id="other referer",
         ),
-        ({"StringNotLike": {"aws:UserAgent": "curl*"}}, {"headers": {"user-agent": "curl/8"}}, False),
-        ({"StringEqualsIgnoreCase": {"aws:UserAgent": "BOT"}}, {"headers": {"user-agent": "bot"}}, True),
-        ({"Null": {"s3:if-none-match": "true"}}, {}, True),
-        ({"Null": {"s3:if-none-match": "true"}}, {**PUT, "headers": {"if-none-match": "*"}}, False),
-        ({"NumericLessThanEquals": {"s3:max-keys": 10}}, {**LIST, "target": "/b?max-keys=10"}, True),
-        ({"NumericLessThan": {"s3:max-keys": "10"}}, {**LIST, "target": "/b?max-keys=10"}, False),
-        ({"NumericNotEquals": {"s3:max-keys": "10"}}, {**LIST, "target": "/b?max-keys=10"}, False),
-        ({"NumericEquals": {"s3:max-keys": "10"}}, {**LIST, "target": "/b?max-keys=x"}, False),
-        ({"DateGreaterThan": {"aws:CurrentTime": "2013-05-23T00:00:00Z"}}, {}, True),
-        ({"DateLessThan": {"aws:EpochTime": "1369353600"}}, {}, False),
-        ({"StringEquals": {"s3:ExistingObjectTag/kind": "public"}}, {"tags": b"kind=public"}, True),
-        ({"StringEquals": {"s3:ExistingObjectTag/kind": "public"}}, {"tags": b"kind=secret"}, False),
-        ({"StringEquals": {"aws:username": "third"}}, {"who": "third"}, True),
-        ({"StringEquals": {"aws:userid": "the third"}}, {"who": "third"}, True),
-        ({"StringNotEquals": {"aws:userid": "the third"}}, {"who": "third"}, False),
-        ({"StringEquals": {"aws:userid": "owner"}}, {"who": "third"}, False),
-        ({"StringEquals": {"s3:authType": "REST-HEADER"}}, {}, False),
+        pytest.param(
+            {"StringNotLike": {"aws:UserAgent": "curl*"}},
+            {"headers": {"user-agent": "curl/8"}},
+            Decision.ABSTAIN,
+            id="NotLike with matching agent",
+        ),
+        pytest.param(
+            {"StringEqualsIgnoreCase": {"aws:UserAgent": "BOT"}},
+            {"headers": {"user-agent": "bot"}},
+            Decision.ALLOW,
+            id="agent in other case",
+        ),
+        pytest.param(
+            {"Null": {"s3:if-none-match": "true"}}, {}, Decision.ALLOW, id="Null with missing header"
+        ),
+        pytest.param(
+            {"Null": {"s3:if-none-match": "true"}},
+            {**PUT, "headers": {"if-none-match": "*"}},
+            Decision.ABSTAIN,
+            id="Null with header",
+        ),
+        pytest.param(
+            {"NumericLessThanEquals": {"s3:max-keys": 10}},
+            {**LIST, "target": "/b?max-keys=10"},
+            Decision.ALLOW,
+            id="LessThanEquals at limit",
+        ),
+        pytest.param(
+            {"NumericLessThan": {"s3:max-keys": "10"}},
+            {**LIST, "target": "/b?max-keys=10"},
+            Decision.ABSTAIN,
+            id="LessThan at limit",
+        ),
+        pytest.param(
+            {"NumericNotEquals": {"s3:max-keys": "10"}},
+            {**LIST, "target": "/b?max-keys=10"},
+            Decision.ABSTAIN,
+            id="NotEquals with equal number",
+        ),
+        pytest.param(
+            {"NumericEquals": {"s3:max-keys": "10"}},
+            {**LIST, "target": "/b?max-keys=x"},
+            Decision.ABSTAIN,
+            id="not a number",
+        ),
+        pytest.param(
+            {"DateGreaterThan": {"aws:CurrentTime": "2013-05-23T00:00:00Z"}},
+            {},
+            Decision.ALLOW,
+            id="after date",
+        ),
+        pytest.param(
+            {"DateLessThan": {"aws:EpochTime": "1369353600"}},
+            {},
+            Decision.ABSTAIN,
+            id="LessThan at epoch time",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:ExistingObjectTag/kind": "public"}},
+            {"tags": b"kind=public"},
+            Decision.ALLOW,
+            id="equal tag",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:ExistingObjectTag/kind": "public"}},
+            {"tags": b"kind=secret"},
+            Decision.ABSTAIN,
+            id="other tag",
+        ),
+        pytest.param(
+            {"StringEquals": {"aws:username": "third"}},
+            {"access_key": "third"},
+            Decision.ALLOW,
+            id="user name",
+        ),
+        pytest.param(
+            {"StringEquals": {"aws:userid": "the third"}},
+            {"access_key": "third"},
+            Decision.ALLOW,
+            id="user id",
+        ),
+        pytest.param(
+            {"StringNotEquals": {"aws:userid": "the third"}},
+            {"access_key": "third"},
+            Decision.ABSTAIN,
+            id="NotEquals with equal user id",
+        ),
+        pytest.param(
+            {"StringEquals": {"aws:userid": "owner"}},
+            {"access_key": "third"},
+            Decision.ABSTAIN,
+            id="user id of bucket owner",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:authType": "REST-HEADER"}},
+            {},
+            Decision.ABSTAIN,
+            id="anonymous has no authType",
+        ),
     ],
 )
-def test_each_condition_operator_compares_as_documented(decide, condition, facts, holds):
-    expected = Decision.ALLOW if holds else Decision.ABSTAIN
-    assert decide(statement(Condition=condition, **EVERYTHING), **facts) is expected
+def test_each_condition_operator_compares_as_documented(decide, condition, request_fields, expected):
+    decision = decide(statement(Condition=condition, **EVERYTHING), **request_fields)
+    assert decision is expected
 
 
 @pytest.mark.parametrize(
-    ("condition", "facts", "holds"),
+    ("condition", "request_fields", "expected"),
     [
-        # how a dual-stack socket reports an IPv4 client
-        ({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}}, {"client": "::ffff:10.1.2.3"}, True),
-        ({"NumericLessThanEquals": {"s3:max-keys": 10}}, {**LIST, "target": "/b?max-keys=nan"}, False),
-        ({"StringEquals": {"s3:signatureversion": "AWS"}}, {"who": "third"}, False),
-        ({"StringEquals": {"s3:signatureversion": "AWS"}}, {"who": "third", "signature": "AWS"}, True),
-        ({"Null": {"s3:signatureversion": "true"}}, {}, True),
-        (
+        pytest.param(
+            {"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}},
+            {"client": "::ffff:10.1.2.3"},
+            Decision.ALLOW,
+            id="IPv4 client of a dual-stack socket",
+        ),
+        pytest.param(
+            {"NumericLessThanEquals": {"s3:max-keys": 10}},
+            {**LIST, "target": "/b?max-keys=nan"},
+            Decision.ABSTAIN,
+            id="NaN",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:signatureversion": "AWS"}},
+            {"access_key": "third"},
+            Decision.ABSTAIN,
+            id="signature version 4",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:signatureversion": "AWS"}},
+            {"access_key": "third", "signature": "AWS"},
+            Decision.ALLOW,
+            id="signature version 2",
+        ),
+        pytest.param({"Null": {"s3:signatureversion": "true"}}, {}, Decision.ALLOW, id="no signature"),
+        pytest.param(
             {"StringEquals": {"s3:x-amz-content-sha256": "UNSIGNED-PAYLOAD"}},
             {**PUT, "payload": "UNSIGNED-PAYLOAD"},
-            True,
+            Decision.ALLOW,
+            id="unsigned payload",
         ),
-        ({"StringEquals": {"s3:VersionId": "null"}}, {"version": "null"}, True),
-        ({"Bool": {"s3:ObjectCreationOperation": "true"}}, PUT, True),
-        ({"Bool": {"s3:ObjectCreationOperation": "true"}}, {**PUT, "operation": "UploadPart"}, False),
-        ({"Bool": {"s3:ObjectCreationOperation": "false"}}, {}, False),
+        pytest.param(
+            {"StringEquals": {"s3:VersionId": "null"}}, {"version": "null"}, Decision.ALLOW, id="null version"
+        ),
+        pytest.param(
+            {"Bool": {"s3:ObjectCreationOperation": "true"}}, PUT, Decision.ALLOW, id="PutObject creates"
+        ),
+        pytest.param(
+            {"Bool": {"s3:ObjectCreationOperation": "true"}},
+            {**PUT, "operation": "UploadPart"},
+            Decision.ABSTAIN,
+            id="UploadPart does not create",
+        ),
+        pytest.param(
+            {"Bool": {"s3:ObjectCreationOperation": "false"}},
+            {},
+            Decision.ABSTAIN,
+            id="not false for GetObject",
+        ),
     ],
 )
-def test_condition_values_do_not_depend_on_the_spelling_of_the_request(decide, condition, facts, holds):
-    expected = Decision.ALLOW if holds else Decision.ABSTAIN
-    assert decide(statement(Condition=condition, **EVERYTHING), **facts) is expected
+def test_condition_values_do_not_depend_on_the_spelling_of_the_request(
+    decide, condition, request_fields, expected
+):
+    decision = decide(statement(Condition=condition, **EVERYTHING), **request_fields)
+    assert decision is expected
 
 
 @pytest.mark.parametrize(
-    ("condition", "facts"),
+    ("condition", "request_fields"),
     [
-        ({"StringEquals": {"s3:prefix": "home/"}}, {"target": "/b/k?prefix=home/"}),
-        (
+        pytest.param(
+            {"StringEquals": {"s3:prefix": "home/"}},
+            {"target": "/b/k?prefix=home/"},
+            id="prefix of GetObject",
+        ),
+        pytest.param(
             {"StringEquals": {"s3:prefix": "home/"}},
             {"action": "s3:ListBucket", "target": "/b/k?prefix=home/"},
+            id="prefix of GetObject that asks for ListBucket",
         ),
-        ({"StringEquals": {"s3:x-amz-acl": "private"}}, {"headers": {"x-amz-acl": "private"}}),
-        ({"StringEquals": {"s3:if-none-match": "*"}}, {"headers": {"if-none-match": "*"}}),
-        ({"StringLike": {"s3:x-amz-copy-source": "*"}}, {"headers": {"x-amz-copy-source": "s/k"}}),
+        pytest.param(
+            {"StringEquals": {"s3:x-amz-acl": "private"}},
+            {"headers": {"x-amz-acl": "private"}},
+            id="ACL of GetObject",
+        ),
+        pytest.param(
+            {"StringEquals": {"s3:if-none-match": "*"}},
+            {"headers": {"if-none-match": "*"}},
+            id="If-None-Match of GetObject",
+        ),
+        pytest.param(
+            {"StringLike": {"s3:x-amz-copy-source": "*"}},
+            {"headers": {"x-amz-copy-source": "s/k"}},
+            id="copy source of GetObject",
+        ),
     ],
 )
-def test_condition_key_of_another_action_is_not_read_from_the_request(decide, condition, facts):
+def test_condition_key_of_another_action_is_not_read_from_the_request(decide, condition, request_fields):
     """Only some actions have a condition key. Any client could add the parameter or header to other
     requests."""
-    assert decide(statement(Condition=condition, **EVERYTHING), **facts) is Decision.ABSTAIN
+    assert decide(statement(Condition=condition, **EVERYTHING), **request_fields) is Decision.ABSTAIN
 
 
 @pytest.mark.parametrize(
@@ -229,53 +421,61 @@ def test_copy_source_condition_ignores_encoding_and_leading_slash(decide, header
     deny = statement(
         Effect="Deny", Action="s3:PutObject", Condition={"StringLike": {"s3:x-amz-copy-source": pattern}}
     )
-    facts = {**PUT, "operation": "CopyObject", "headers": {"x-amz-copy-source": header}}
-    assert decide(deny, **facts) is Decision.DENY
+    request_fields = {**PUT, "operation": "CopyObject", "headers": {"x-amz-copy-source": header}}
+    assert decide(deny, **request_fields) is Decision.DENY
 
 
 def test_tags_of_a_request_are_read_once_for_all_conditions(decide, monkeypatch):
-    read = []
+    parsed_texts = []
 
-    def counted(text: str, **more: Any) -> Any:
-        read.append(text)
-        return parse_qsl(text, **more)
+    def recording_parse_qsl(text: str, **options: Any) -> Any:
+        parsed_texts.append(text)
+        return parse_qsl(text, **options)
 
-    monkeypatch.setattr("bleepstore.auth.policies.conditions.condition_keys.parse_qsl", counted)
+    monkeypatch.setattr("bleepstore.auth.policies.conditions.condition_keys.parse_qsl", recording_parse_qsl)
     conditions = {f"s3:RequestObjectTag/{number}": "1" for number in range(100)}
-    made = statement(Action="s3:PutObject", Condition={"StringNotEquals": conditions})
-    assert decide(made, **PUT, headers={"x-amz-tagging": "&&z=2" * 5000}) is Decision.ALLOW
-    assert read == ["&".join(["z=2"] * 11)]
+    allow = statement(Action="s3:PutObject", Condition={"StringNotEquals": conditions})
+
+    decision = decide(allow, **PUT, headers={"x-amz-tagging": "&&z=2" * 5000})
+
+    assert decision is Decision.ALLOW
+    assert parsed_texts == ["&".join(["z=2"] * 11)]  # one more than an object may have
 
 
 @pytest.mark.parametrize(
-    ("headers", "holds"),
+    ("headers", "expected"),
     [
-        ({"x-amz-tagging": "a=%C3%BC"}, True),
-        ({"x-amz-tagging": "a=\xc3\xbc"}, True),
-        ({"x-amz-tagging": "a=u"}, False),
-        ({}, False),
-        ({"x-amz-tagging": "a=%C3%BC", "x-amz-copy-source": "s/k"}, False),
-        (
+        pytest.param({"x-amz-tagging": "a=%C3%BC"}, Decision.ALLOW, id="percent-encoded"),
+        pytest.param({"x-amz-tagging": "a=\xc3\xbc"}, Decision.ALLOW, id="raw UTF-8"),
+        pytest.param({"x-amz-tagging": "a=u"}, Decision.ABSTAIN, id="other value"),
+        pytest.param({}, Decision.ABSTAIN, id="no tags"),
+        pytest.param(
+            {"x-amz-tagging": "a=%C3%BC", "x-amz-copy-source": "s/k"},
+            Decision.ABSTAIN,
+            id="copy ignores the header",
+        ),
+        pytest.param(
             {
                 "x-amz-tagging": "a=%C3%BC",
                 "x-amz-copy-source": "s/k",
                 "x-amz-tagging-directive": "REPLACE",
             },
-            True,
+            Decision.ALLOW,
+            id="copy replaces the tags",
         ),
     ],
 )
-def test_condition_on_request_tags_uses_the_tags_that_the_object_gets(decide, headers, holds):
-    made = statement(Action="s3:PutObject", Condition={"StringEquals": {"s3:RequestObjectTag/a": "ü"}})
-    assert decide(made, **PUT, headers=headers) is (Decision.ALLOW if holds else Decision.ABSTAIN)
+def test_condition_on_request_tags_uses_the_tags_that_the_object_gets(decide, headers, expected):
+    allow = statement(Action="s3:PutObject", Condition={"StringEquals": {"s3:RequestObjectTag/a": "ü"}})
+    assert decide(allow, **PUT, headers=headers) is expected
 
 
 def test_related_action_can_deny_but_not_allow(decide):
-    facts = {"action": "s3:GetObjectVersion", "related": ("s3:GetObject",), "version": "null"}
-    assert decide(statement(Action="s3:GetObject"), **facts) is Decision.ABSTAIN
-    assert decide(statement(Action="s3:GetObjectVersion"), **facts) is Decision.ALLOW
+    request_fields = {"action": "s3:GetObjectVersion", "related": ("s3:GetObject",), "version": "null"}
+    assert decide(statement(Action="s3:GetObject"), **request_fields) is Decision.ABSTAIN
+    assert decide(statement(Action="s3:GetObjectVersion"), **request_fields) is Decision.ALLOW
     deny = statement(Action="s3:GetObject", Effect="Deny")
-    assert decide(statement(Action="s3:GetObjectVersion"), deny, **facts) is Decision.DENY
+    assert decide(statement(Action="s3:GetObjectVersion"), deny, **request_fields) is Decision.DENY
 
 
 def test_all_conditions_must_hold_and_any_of_their_values(decide):
@@ -326,36 +526,38 @@ def test_all_conditions_must_hold_and_any_of_their_values(decide):
     ids=str,
 )
 def test_unsupported_policy_element_is_refused(accounts, changes):
-    with pytest.raises(S3Error) as caught:
+    with pytest.raises(S3Error) as raised:
         check(document(statement(**changes)), BUCKET, accounts)
-    assert caught.value.code == "MalformedPolicy"
-    assert caught.value.status == 400
+    assert raised.value.code == "MalformedPolicy"
+    assert raised.value.status == 400
 
 
 @pytest.mark.parametrize(
     "text",
     [
-        b"",
-        b"[]",
-        b"{",
-        b"{}",
-        b'{"Statement": []}',
-        b'{"Statement": [1]}',
-        b'{"Version": "2020-01-01", "Statement": [{}]}',
-        b'{"Statement": [{}], "Extra": 1}',
-        b"[" * 100_000,
-        b"\xff\xfe",
-        b'{"Statement": "' + b"x" * 30_000 + b'"}',
-        document(ALLOW).replace(b'"Effect": "Allow"', b'"Effect": "Deny", "Effect": "Allow"'),
-        document(ALLOW).decode().encode("utf-16"),
-        b" " + document(ALLOW),
+        pytest.param(b"", id="empty"),
+        pytest.param(b"[]", id="array"),
+        pytest.param(b"{", id="truncated"),
+        pytest.param(b"{}", id="empty object"),
+        pytest.param(b'{"Statement": []}', id="no statements"),
+        pytest.param(b'{"Statement": [1]}', id="statement is a number"),
+        pytest.param(b'{"Version": "2020-01-01", "Statement": [{}]}', id="unknown version"),
+        pytest.param(b'{"Statement": [{}], "Extra": 1}', id="unknown element"),
+        pytest.param(b"[" * 100_000, id="deep nesting"),
+        pytest.param(b"\xff\xfe", id="not UTF-8"),
+        pytest.param(b'{"Statement": "' + b"x" * 30_000 + b'"}', id="too long"),
+        pytest.param(
+            document(PUBLIC_READ).replace(b'"Effect": "Allow"', b'"Effect": "Deny", "Effect": "Allow"'),
+            id="repeated element",
+        ),
+        pytest.param(document(PUBLIC_READ).decode().encode("utf-16"), id="UTF-16"),
+        pytest.param(b" " + document(PUBLIC_READ), id="leading space"),
     ],
-    ids=lambda text: ascii(text[:30]),
 )
 def test_invalid_policy_text_is_malformed(accounts, text):
-    with pytest.raises(S3Error) as caught:
+    with pytest.raises(S3Error) as raised:
         check(text, BUCKET, accounts)
-    assert caught.value.code == "MalformedPolicy"
+    assert raised.value.code == "MalformedPolicy"
 
 
 def test_empty_statement_ids_may_repeat(accounts):
@@ -382,33 +584,32 @@ def test_statement_for_a_supported_resource_is_accepted(accounts, changes):
 
 
 @pytest.mark.parametrize(
-    ("condition", "holds"),
+    ("condition", "expected"),
     [
-        ({"StringEquals": {"aws:PrincipalOrgID": "o-1"}}, False),
-        ({"StringNotEquals": {"aws:PrincipalOrgID": "o-1"}}, True),
-        ({"StringNotEquals": {"aws:SourceVpce": "vpce-1"}}, True),
-        ({"ArnLike": {"aws:SourceArn": "arn:aws:s3:::*"}}, False),
-        ({"ArnNotLike": {"aws:SourceArn": "arn:aws:s3:::*"}}, True),
-        ({"Null": {"aws:MultiFactorAuthAge": "true"}}, True),
-        ({"ForAnyValue:StringLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, False),
-        ({"ForAnyValue:StringNotLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, False),
-        ({"ForAllValues:StringLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, True),
-        ({"ForAnyValue:StringEquals": {"aws:PrincipalType": ["Anonymous", "User"]}}, True),
-        ({"Bool": {"aws:PrincipalIsAWSService": "true"}}, False),
-        ({"Bool": {"aws:ViaAWSService": "false"}}, True),
-        ({"StringEquals": {"aws:RequestedRegion": "us-east-1"}}, True),
+        ({"StringEquals": {"aws:PrincipalOrgID": "o-1"}}, Decision.ABSTAIN),
+        ({"StringNotEquals": {"aws:PrincipalOrgID": "o-1"}}, Decision.ALLOW),
+        ({"StringNotEquals": {"aws:SourceVpce": "vpce-1"}}, Decision.ALLOW),
+        ({"ArnLike": {"aws:SourceArn": "arn:aws:s3:::*"}}, Decision.ABSTAIN),
+        ({"ArnNotLike": {"aws:SourceArn": "arn:aws:s3:::*"}}, Decision.ALLOW),
+        ({"Null": {"aws:MultiFactorAuthAge": "true"}}, Decision.ALLOW),
+        ({"ForAnyValue:StringLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, Decision.ABSTAIN),
+        ({"ForAnyValue:StringNotLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, Decision.ABSTAIN),
+        ({"ForAllValues:StringLike": {"aws:PrincipalOrgPaths": "o-1/*"}}, Decision.ALLOW),
+        ({"ForAnyValue:StringEquals": {"aws:PrincipalType": ["Anonymous", "User"]}}, Decision.ALLOW),
+        ({"Bool": {"aws:PrincipalIsAWSService": "true"}}, Decision.ABSTAIN),
+        ({"Bool": {"aws:ViaAWSService": "false"}}, Decision.ALLOW),
+        ({"StringEquals": {"aws:RequestedRegion": "us-east-1"}}, Decision.ALLOW),
     ],
 )
-def test_condition_keys_of_unsupported_features_are_absent(decide, condition, holds):
-    verdict = decide(statement(Condition=condition))
-    assert verdict is (Decision.ALLOW if holds else Decision.ABSTAIN)
+def test_condition_keys_of_unsupported_features_are_absent(decide, condition, expected):
+    assert decide(statement(Condition=condition)) is expected
 
 
 def test_service_principals_match_no_account(decide):
     service = {"Service": ["logging.s3.amazonaws.com", "cloudfront.amazonaws.com"]}
-    assert decide(statement(Principal=service), who="third") is Decision.ABSTAIN
-    spared = statement(Effect="Deny", Principal=None, NotPrincipal=service)
-    assert decide(spared, who="third") is Decision.DENY
+    assert decide(statement(Principal=service), access_key="third") is Decision.ABSTAIN
+    deny_others = statement(Effect="Deny", Principal=None, NotPrincipal=service)
+    assert decide(deny_others, access_key="third") is Decision.DENY
 
 
 def test_principal_of_a_removed_account_matches_no_account(accounts, decide):
@@ -418,52 +619,104 @@ def test_principal_of_a_removed_account_matches_no_account(accounts, decide):
 
 def test_user_arn_refers_to_its_user_at_the_time_of_the_put(accounts):
     """Access keys that were added to the configuration or removed later do not matter."""
-    bob, key = (f"arn:aws:iam::{accounts.first.number}:user/{name}" for name in ("bob", "third"))
-    text = document(statement(Principal={"AWS": [bob, key]}))
+    bob_arn = f"arn:aws:iam::{accounts.first.number}:user/bob"
+    third_arn = f"arn:aws:iam::{accounts.first.number}:user/third"  # "third" is a configured access key
+    text = document(statement(Principal={"AWS": [bob_arn, third_arn]}))
 
-    def principals(*binding):
-        return compile_policy(text, BUCKET, accounts, *binding).statements[0].principals
+    unbound = compile_policy(text, BUCKET, accounts)
+    without_users = compile_policy(text, BUCKET, accounts, Binding())
+    with_users = compile_policy(text, BUCKET, accounts, Binding(users={bob_arn: "AIDA1", third_arn: "AIDA2"}))
 
-    assert principals() == {bob, "the third"}
-    assert principals(Binding()) == {"the third"}
-    assert principals(Binding(users={bob: "AIDA1", key: "AIDA2"})) == {"AIDA1", "AIDA2"}
+    assert unbound.statements[0].principals == {bob_arn, "the third"}
+    assert without_users.statements[0].principals == {"the third"}
+    assert with_users.statements[0].principals == {"AIDA1", "AIDA2"}
 
 
 @pytest.mark.parametrize(
-    ("statements", "public"),
+    ("statements", "is_public"),
     [
-        ([ALLOW], True),
-        ([statement(Effect="Deny")], False),
-        ([statement(Principal={"AWS": "the third"})], False),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}})], False),
-        ([statement(Condition={"NotIpAddress": {"aws:SourceIp": "10.0.0.0/8"}})], True),
-        ([statement(Condition={"StringLike": {"aws:Referer": "x*"}})], True),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "0.0.0.0/0"]}})], True),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": "fc00::/7"}})], False),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": "2000::/3"}})], True),
-        ([statement(Condition={"Null": {"aws:SourceIp": "false"}})], True),
-        ([statement(Condition={"StringLike": {"aws:userid": "*"}})], True),
-        ([statement(Condition={"StringEquals": {"aws:userid": "the third"}})], False),
-        ([statement(Condition={"ArnEquals": {"aws:userid": "*"}})], True),
-        ([statement(Condition={"ArnEquals": {"aws:SourceArn": ["arn:aws:a", "arn:aws:?"]}})], True),
-        ([statement(Condition={"ArnEquals": {"aws:SourceArn": "arn:aws:a"}})], False),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": [f"{n}.0.0.0/8" for n in range(256)]}})], True),
-        (
-            [statement(Condition={"IpAddress": {"aws:SourceIp": f"{n}.0.0.0/8"}}) for n in range(1, 99, 2)],
-            True,
+        pytest.param([PUBLIC_READ], True, id="everyone"),
+        pytest.param([statement(Effect="Deny")], False, id="deny"),
+        pytest.param([statement(Principal={"AWS": "the third"})], False, id="one account"),
+        pytest.param(
+            [statement(Condition={"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}})], False, id="one network"
         ),
-        ([statement(Condition={"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "11.0.0.0/8"]}})], False),
-        ([statement(Condition={"StringEquals": {"aws:PrincipalOrgID": "o-1"}})], False),
-        ([statement(Condition={"StringNotEquals": {"aws:PrincipalOrgID": "o-1"}})], True),
-        ([statement(Condition={"StringEqualsIfExists": {"aws:userid": "the third"}})], True),
+        pytest.param(
+            [statement(Condition={"NotIpAddress": {"aws:SourceIp": "10.0.0.0/8"}})],
+            True,
+            id="all but one network",
+        ),
+        pytest.param([statement(Condition={"StringLike": {"aws:Referer": "x*"}})], True, id="referer"),
+        pytest.param(
+            [statement(Condition={"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "0.0.0.0/0"]}})],
+            True,
+            id="list with all addresses",
+        ),
+        pytest.param(
+            [statement(Condition={"IpAddress": {"aws:SourceIp": "fc00::/7"}})],
+            False,
+            id="private IPv6 network",
+        ),
+        pytest.param(
+            [statement(Condition={"IpAddress": {"aws:SourceIp": "2000::/3"}})], True, id="global IPv6 network"
+        ),
+        pytest.param([statement(Condition={"Null": {"aws:SourceIp": "false"}})], True, id="any address"),
+        pytest.param([statement(Condition={"StringLike": {"aws:userid": "*"}})], True, id="any user id"),
+        pytest.param(
+            [statement(Condition={"StringEquals": {"aws:userid": "the third"}})], False, id="one user id"
+        ),
+        pytest.param(
+            [statement(Condition={"ArnEquals": {"aws:userid": "*"}})], True, id="ArnEquals with wildcard"
+        ),
+        pytest.param(
+            [statement(Condition={"ArnEquals": {"aws:SourceArn": ["arn:aws:a", "arn:aws:?"]}})],
+            True,
+            id="one of two ARNs has a wildcard",
+        ),
+        pytest.param(
+            [statement(Condition={"ArnEquals": {"aws:SourceArn": "arn:aws:a"}})], False, id="fixed ARN"
+        ),
+        pytest.param(
+            [
+                statement(
+                    Condition={"IpAddress": {"aws:SourceIp": [f"{octet}.0.0.0/8" for octet in range(256)]}}
+                )
+            ],
+            True,
+            id="all networks in one list",
+        ),
+        pytest.param(
+            [
+                statement(Condition={"IpAddress": {"aws:SourceIp": f"{octet}.0.0.0/8"}})
+                for octet in range(1, 99, 2)
+            ],
+            True,
+            id="many networks in many statements",
+        ),
+        pytest.param(
+            [statement(Condition={"IpAddress": {"aws:SourceIp": ["10.0.0.0/8", "11.0.0.0/8"]}})],
+            False,
+            id="two networks",
+        ),
+        pytest.param(
+            [statement(Condition={"StringEquals": {"aws:PrincipalOrgID": "o-1"}})],
+            False,
+            id="one organization",
+        ),
+        pytest.param(
+            [statement(Condition={"StringNotEquals": {"aws:PrincipalOrgID": "o-1"}})],
+            True,
+            id="all but one organization",
+        ),
+        pytest.param(
+            [statement(Condition={"StringEqualsIfExists": {"aws:userid": "the third"}})], True, id="IfExists"
+        ),
     ],
 )
-def test_policy_that_allows_something_to_everyone_is_public(accounts, statements, public):
-    assert compile_policy(document(*statements), BUCKET, accounts).public is public
+def test_policy_that_allows_something_to_everyone_is_public(accounts, statements, is_public):
+    assert compile_policy(document(*statements), BUCKET, accounts).public is is_public
 
 
 def test_policy_can_name_the_action_of_every_operation():
-    assert {row.permission.action.lower() for row in ROWS if row.handler} <= ACTIONS | {
-        "s3:createbucket",
-        "s3:listallmybuckets",
-    }
+    actions_of_operations = {row.permission.action.lower() for row in ROWS if row.handler}
+    assert actions_of_operations <= ACTIONS | {"s3:createbucket", "s3:listallmybuckets"}

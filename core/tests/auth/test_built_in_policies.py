@@ -1,4 +1,4 @@
-"""Rights on a bucket or a folder: their statements, and the names of their policies."""
+"""Permissions on a bucket or a folder: their statements, and the names of their policies."""
 
 from __future__ import annotations
 
@@ -31,13 +31,16 @@ LONG_FOLDERS = ["x" * 200 + "1/", "x" * 200 + "2/", "é" * 100 + "/"]
 
 
 def policy_name(place: str) -> str:
-    return call_to_grant("read-only", place)[1]["PolicyName"]
+    _, parameters = call_to_grant("read-only", place)
+    return parameters["PolicyName"]
 
 
 def test_policy_names_of_folders_are_valid_and_unique() -> None:
-    names = {policy_name(f"lake/{folder}") for folder in ("", *FOLDERS, *LONG_FOLDERS)}
-    assert len(names) == 1 + len(FOLDERS) + len(LONG_FOLDERS)
-    assert all(NAME.fullmatch(name) for name in names)
+    names = [policy_name(f"lake/{folder}") for folder in ("", *FOLDERS, *LONG_FOLDERS)]
+
+    assert len(set(names)) == len(names)
+    for name in names:
+        assert NAME.fullmatch(name)
 
 
 def test_last_slash_is_optional() -> None:
@@ -57,13 +60,19 @@ def test_other_policy_name_shows_no_rights(name: str) -> None:
 
 @pytest.mark.parametrize("rights", RIGHTS)
 def test_statements_show_their_rights(rights: str) -> None:
-    places = ["", "lake", *(f"lake/{folder}" for folder in FOLDERS + LONG_FOLDERS)]
-    policy = document(*(item for place in places for item in statements(rights, place)))
-    assert rights_in(policy) == [f"{rights}:{place}" if place else rights for place in places]
+    places = ["lake", *(f"lake/{folder}" for folder in FOLDERS + LONG_FOLDERS)]
+    all_statements = list(statements(rights, ""))  # for all buckets
+    for place in places:
+        all_statements += statements(rights, place)
+
+    shown = rights_in(document(*all_statements))
+
+    assert shown == [rights, *(f"{rights}:{place}" for place in places)]
 
 
 def test_other_statements_show_no_rights() -> None:
-    assert rights_in(document(*statements("read-only", "lake/raw/")[:-1])) is None
+    without_last_statement = document(*statements("read-only", "lake/raw/")[:-1])
+    assert rights_in(without_last_statement) is None
     assert rights_in('{"Statement": {"Effect": "Deny", "Action": "*", "NotResource": "*"}}') is None
 
 

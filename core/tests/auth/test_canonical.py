@@ -42,9 +42,10 @@ def test_canonical_path_names_the_same_key(raw: str) -> None:
 
 
 @given(KEYS, KEYS)
-def test_two_keys_never_have_the_same_canonical_path(one: str, other: str) -> None:
-    paths = [canonical_path("/" + quote(key, safe="/-._~")) for key in (one, other)]
-    assert (paths[0] == paths[1]) == (one == other)
+def test_two_keys_never_have_the_same_canonical_path(first_key: str, second_key: str) -> None:
+    first_path = canonical_path("/" + quote(first_key, safe="/-._~"))
+    second_path = canonical_path("/" + quote(second_key, safe="/-._~"))
+    assert (first_path == second_path) == (first_key == second_key)
 
 
 @pytest.mark.parametrize(
@@ -66,7 +67,7 @@ def test_two_keys_never_have_the_same_canonical_path(one: str, other: str) -> No
         ("B=1&a=1&A=1", "A=1&B=1&a=1"),
     ],
 )
-def test_a_query_is_sorted_and_encoded(raw: str, canonical: str) -> None:
+def test_canonical_query_is_sorted_and_encoded(raw: str, canonical: str) -> None:
     """Wire traps 12, 54"""
     assert canonical_query(raw) == canonical
 
@@ -75,22 +76,25 @@ def test_a_query_is_sorted_and_encoded(raw: str, canonical: str) -> None:
 def test_order_of_a_query_does_not_matter(pairs: list[tuple[str, str]]) -> None:
     """Wire trap 12"""
     parts = [f"{quote(name, safe='')}={quote(value, safe='')}" for name, value in pairs]
-    found = canonical_query("&".join(parts))
-    assert found == canonical_query("&".join(reversed(parts)))
-    given = sorted((name.encode(), value.encode()) for name, value in pairs)
-    read = [tuple(map(unquote_to_bytes, part.split("="))) for part in found.split("&") if found]
-    assert sorted(read) == given
+
+    canonical = canonical_query("&".join(parts))
+
+    assert canonical == canonical_query("&".join(reversed(parts)))
+    # No parameter is lost or changed.
+    canonical_parts = canonical.split("&") if canonical else []
+    decoded = [tuple(map(unquote_to_bytes, part.split("="))) for part in canonical_parts]
+    assert sorted(decoded) == sorted((name.encode(), value.encode()) for name, value in pairs)
 
 
 @given(st.text("%+=&aB0\u00e9", max_size=20))
 def test_signed_query_equals_the_query_that_handlers_read(raw: str) -> None:
     sent = raw.encode().decode("latin-1")
-    found = canonical_query("a=" + sent.replace("&", "").replace("%", "%25"))
-    value = percent_decode(found.removeprefix("a="))
+    canonical = canonical_query("a=" + sent.replace("&", "").replace("%", "%25"))
+    value = percent_decode(canonical.removeprefix("a="))
     assert value == raw.replace("&", "").replace("+", " ")
 
 
-def test_signature_is_no_part_of_the_canonical_query() -> None:
+def test_signature_is_not_part_of_the_canonical_query() -> None:
     query = "X-Amz-Signature=1&a=1&X-Amz-Signature=2&X%2DAmz%2DSignature=3&x-amz-signature=4"
     assert canonical_query(query, "X-Amz-Signature") == "a=1&x-amz-signature=4"
 
@@ -102,7 +106,7 @@ def test_runs_of_spaces_in_headers_become_one() -> None:
 
 
 def test_utf_8_bytes_in_headers_are_not_trimmed_as_spaces() -> None:
+    # Headers are decoded as Latin-1, in which the bytes A0 and 85 of these characters are white space.
     value = "\u00e0  \u00c5\u2003".encode().decode("latin-1")
-    assert canonical_headers({"x-amz-meta-a": value}, ["x-amz-meta-a"]) == "x-amz-meta-a:" + (
-        "\u00e0 \u00c5\u2003\n".encode().decode("latin-1")
-    )
+    lines = canonical_headers({"x-amz-meta-a": value}, ["x-amz-meta-a"])
+    assert lines.encode("latin-1") == "x-amz-meta-a:\u00e0 \u00c5\u2003\n".encode()

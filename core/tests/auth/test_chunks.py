@@ -27,14 +27,17 @@ def signer(seed: str = SEED, *, key: bytes = KEY, date: str = DATE, scope: str =
 
 def frames(running: RunningSignature, chunks: list[bytes] = CHUNKS) -> list[bytes]:
     """The signed chunks with their frames, and the empty last chunk."""
-    return [
-        b"%x;chunk-signature=%s\r\n" % (len(chunk), running.chunk(hashlib.sha256(chunk).digest()).encode())
-        + (chunk + b"\r\n") * bool(chunk)
-        for chunk in (*chunks, b"")
-    ]
+    framed = []
+    for chunk in (*chunks, b""):
+        signature = running.chunk(hashlib.sha256(chunk).digest())
+        head = b"%x;chunk-signature=%s\r\n" % (len(chunk), signature.encode())
+        framed.append(head + chunk + b"\r\n" if chunk else head)
+    return framed
 
 
-async def read(framed: list[bytes], running: RunningSignature, length: int = 9000) -> bytes:
+async def read_body(framed: list[bytes], *, length: int = 9000) -> bytes:
+    """Read the frames as the body of a request whose chunks must be signed by ``signer()``."""
+
     async def receive() -> dict[str, Any]:
         return {"type": "http.request", "body": b"".join(framed) + b"\r\n", "more_body": False}
 
@@ -44,52 +47,54 @@ async def read(framed: list[bytes], running: RunningSignature, length: int = 900
         "content-length": "1",
     }
     body = RequestBody(receive, "PUT", headers, 1 << 40)
-    body.authenticated(Authentication(identity=ANONYMOUS, chunk_signer=running))
+    body.authenticated(Authentication(identity=ANONYMOUS, chunk_signer=signer()))
     return b"".join([piece async for piece in body])
 
 
-async def refused(framed: list[bytes], running: RunningSignature, length: int = 9000) -> str:
-    with pytest.raises(S3Error) as caught:
-        await read(framed, running, length)
-    return caught.value.code
-
-
 async def test_signed_chunks_in_order_are_accepted() -> None:
-    assert await read(frames(signer()), signer()) == b"".join(CHUNKS)
+    body = await read_body(frames(signer()))
+    assert body == b"".join(CHUNKS)
 
 
 @pytest.mark.parametrize("order", [(1, 0, 2, 3), (0, 2, 1, 3), (0, 0, 2, 3), (2, 2, 2, 3)])
 async def test_chunks_in_another_order_are_refused(order: tuple[int, ...]) -> None:
     """Wire trap 3"""
     framed = frames(signer())
-    assert await refused([framed[n] for n in order], signer()) == "SignatureDoesNotMatch"
+    with pytest.raises(S3Error) as raised:
+        await read_body([framed[index] for index in order])
+    assert raised.value.code == "SignatureDoesNotMatch"
 
 
-@pytest.mark.parametrize("kept", [0, 1, 2, 3])
-async def test_truncated_chunked_body_is_incomplete(kept: int) -> None:
+@pytest.mark.parametrize("frames_sent", [0, 1, 2, 3])
+async def test_truncated_chunked_body_is_incomplete(frames_sent: int) -> None:
     """Wire trap 3"""
-    assert await refused(frames(signer())[:kept], signer()) == "IncompleteBody"
+    with pytest.raises(S3Error) as raised:
+        await read_body(frames(signer())[:frames_sent])
+    assert raised.value.code == "IncompleteBody"
 
 
 async def test_final_chunk_of_a_shorter_body_is_refused() -> None:
     """The signature of the last, empty chunk covers all chunks before it."""
     framed = frames(signer())
-    assert await refused([framed[0], framed[3]], signer(), 3000) == "SignatureDoesNotMatch"
+    with pytest.raises(S3Error) as raised:
+        await read_body([framed[0], framed[3]], length=3000)
+    assert raised.value.code == "SignatureDoesNotMatch"
 
 
 @pytest.mark.parametrize(
     "other",
     [
-        signer("1" * 64),
-        signer(date="20130524T000001Z"),
-        signer(scope="20130524/mars-1/s3/aws4_request"),
-        signer(key=signing_key("another", "20130524", "us-east-1")),
+        pytest.param(signer("1" * 64), id="request"),
+        pytest.param(signer(date="20130524T000001Z"), id="time"),
+        pytest.param(signer(scope="20130524/mars-1/s3/aws4_request"), id="scope"),
+        pytest.param(signer(key=signing_key("another", "20130524", "us-east-1")), id="key"),
     ],
-    ids=["request", "moment", "scope", "key"],
 )
 async def test_chunks_of_another_request_are_refused(other: RunningSignature) -> None:
     """Wire trap 3"""
-    assert await refused(frames(other), signer()) == "SignatureDoesNotMatch"
+    with pytest.raises(S3Error) as raised:
+        await read_body(frames(other))
+    assert raised.value.code == "SignatureDoesNotMatch"
 
 
 @pytest.mark.parametrize(
@@ -97,16 +102,22 @@ async def test_chunks_of_another_request_are_refused(other: RunningSignature) ->
 )
 async def test_malformed_chunk_signature_does_not_match(signature: bytes) -> None:
     framed = frames(signer())
-    head, _, data = framed[0].partition(b"\r\n")
-    framed[0] = head.partition(b"=")[0] + b"=" + signature + b"\r\n" + data
-    assert await refused(framed, signer()) == "SignatureDoesNotMatch"
+    framed[0] = b"%x;chunk-signature=%s\r\n%s\r\n" % (len(CHUNKS[0]), signature, CHUNKS[0])
+    with pytest.raises(S3Error) as raised:
+        await read_body(framed)
+    assert raised.value.code == "SignatureDoesNotMatch"
 
 
 async def test_trailers_continue_the_signatures_of_their_body() -> None:
-    lines = hashlib.sha256(b"x-amz-checksum-crc32:AAAAAA==\n").digest()
-    one = signer()
-    other = signer()
-    for running, chunks in ((one, CHUNKS), (other, CHUNKS[:2])):
-        frames(running, chunks)
-    assert one.trailer(lines) == one.trailer(lines) != other.trailer(lines)
-    assert one.trailer(lines) != one.trailer(hashlib.sha256(b"x-amz-checksum-crc32:AAAAAQ==\n").digest())
+    trailer = hashlib.sha256(b"x-amz-checksum-crc32:AAAAAA==\n").digest()
+    other_trailer = hashlib.sha256(b"x-amz-checksum-crc32:AAAAAQ==\n").digest()
+    after_three_chunks = signer()
+    frames(after_three_chunks, CHUNKS)
+    after_two_chunks = signer()
+    frames(after_two_chunks, CHUNKS[:2])
+
+    signature = after_three_chunks.trailer(trailer)
+
+    assert after_three_chunks.trailer(trailer) == signature
+    assert after_two_chunks.trailer(trailer) != signature
+    assert after_three_chunks.trailer(other_trailer) != signature

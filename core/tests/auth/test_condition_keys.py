@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from types import SimpleNamespace
 from typing import Any
+from urllib.parse import parse_qsl
 
 import pytest
 from bleepstore.access import ANONYMOUS, AclRight, Authentication, Identity, Permission, Scope, User
@@ -21,8 +22,8 @@ HOUR = 3_600_000
 
 
 @pytest.fixture
-def holds(accounts, ask):
-    """Decides one condition about a request of the first account, or of ``user``."""
+def holds(accounts, make_request):
+    """Decides one condition about a request of the root account, or of ``user``."""
 
     def holds(
         condition: dict[str, Any],
@@ -38,7 +39,7 @@ def holds(accounts, ask):
         tls: tuple[str, str] | None = None,
         proxies: tuple[str, ...] = (),
     ) -> bool:
-        x = ask("GET", target, headers, operation=operation)
+        x = make_request("GET", target, headers, operation=operation)
         x.sender = SimpleNamespace(tls=tls)
         x.services.settings = SimpleNamespace(server=SimpleNamespace(trusted_proxies=proxies))
         identity = ANONYMOUS if anonymous else Identity(account=accounts.first, user=user, access_key="k")
@@ -52,8 +53,8 @@ def holds(accounts, ask):
             exchange=x,
             facts=facts,
         )
-        (read,) = read_conditions(condition, allow=True, about="bucket")
-        return read.holds(access)
+        (parsed,) = read_conditions(condition, allow=True, about="bucket")
+        return parsed.holds(access)
 
     return holds
 
@@ -96,12 +97,13 @@ def test_only_presigned_urls_and_forms_have_a_signature_age(holds):
 
 
 def test_tls_version_is_unknown_behind_a_proxy(holds):
-    old = {"NumericLessThan": {"s3:TlsVersion": "1.3"}}
-    assert holds(old, tls=("1.2", "10.0.0.1"))
-    assert not holds(old, tls=("1.3", "10.0.0.1"))
-    assert not holds(old)
-    assert not holds(old, tls=("1.2", "10.0.0.1"), proxies=("10.0.0.0/8",))
-    assert holds(old, tls=("1.2", "192.0.2.1"), proxies=("10.0.0.0/8",))
+    """``tls`` is the version of the connection and the address of its peer."""
+    below_1_3 = {"NumericLessThan": {"s3:TlsVersion": "1.3"}}
+    assert holds(below_1_3, tls=("1.2", "10.0.0.1"))
+    assert not holds(below_1_3, tls=("1.3", "10.0.0.1"))
+    assert not holds(below_1_3)
+    assert not holds(below_1_3, tls=("1.2", "10.0.0.1"), proxies=("10.0.0.0/8",))
+    assert holds(below_1_3, tls=("1.2", "192.0.2.1"), proxies=("10.0.0.0/8",))
 
 
 @pytest.mark.parametrize(
@@ -126,15 +128,18 @@ def test_tls_version_is_unknown_behind_a_proxy(holds):
 def test_set_operators_compare_each_tag_of_the_request(holds, operator, values, tags, expected):
     """The results of https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-single-vs-multi-valued-context-keys.html"""
     condition = {operator: {"s3:RequestObjectTagKeys": values}}
+
     put = {"action": "s3:PutObject", "operation": "PutObject"}
     assert holds(condition, **put, headers={"x-amz-tagging": tags} if tags else {}) is expected
-    body = {f"s3:requestobjecttag/{tag[0]}": tag[2] for tag in tags.split("&") if tag}
+
+    # PutObjectTagging takes the tags from its body and ignores the header.
+    body = {f"s3:requestobjecttag/{name}": value for name, value in parse_qsl(tags)}
     tagging = {"action": "s3:PutObjectTagging", "operation": "PutObjectTagging"}
     assert holds(condition, **tagging, headers={"x-amz-tagging": "z=1"}, facts=body) is expected
 
 
 def test_key_with_several_values_needs_a_set_operator():
-    with pytest.raises(InvalidCondition, match="use ForAnyValue:StringEquals or ForAllValues:StringEquals"):
+    with pytest.raises(InvalidCondition, match=r"ForAnyValue:StringEquals.*ForAllValues:StringEquals"):
         read_conditions({"StringEquals": {"s3:RequestObjectTagKeys": "a"}}, allow=True, about="bucket")
 
 
@@ -148,17 +153,23 @@ def test_existing_tags_are_unknown_to_actions_that_replace_or_delete(holds, acti
 # --- policies that are put ----------------------------------------------------------------------------
 
 
-def policy(effect: str, action: Any, condition: Any, resource: Any = None) -> dict[str, Any]:
-    named = resource or ["arn:aws:s3:::b", "arn:aws:s3:::b/*"]
-    return {"Effect": effect, "Action": action, "Resource": named, "Condition": condition}
+def statement(effect: str, action: Any, condition: Any, *, resource: Any = None) -> dict[str, Any]:
+    resource = resource or ["arn:aws:s3:::b", "arn:aws:s3:::b/*"]
+    return {"Effect": effect, "Action": action, "Resource": resource, "Condition": condition}
 
 
-def put(accounts: Any, statement: dict[str, Any]) -> None:
-    check(json.dumps({"Statement": {**statement, "Principal": "*"}}).encode(), "b", accounts)
+def bucket_policy(statement: dict[str, Any]) -> bytes:
+    return json.dumps({"Statement": {**statement, "Principal": "*"}}).encode()
+
+
+def user_policy(statement: dict[str, Any]) -> str:
+    return json.dumps({"Statement": statement})
 
 
 TAGGED = {"StringEquals": {"s3:ExistingObjectTag/class": "secret"}}
 IN_HOME = {"StringLike": {"s3:prefix": "home/*"}}
+KEY_OF_ANOTHER_ACTION = "Conditions do not apply to combination of actions and resources"
+"""AWS's wording."""
 
 
 @pytest.mark.parametrize(
@@ -174,40 +185,69 @@ IN_HOME = {"StringLike": {"s3:prefix": "home/*"}}
     ],
 )
 def test_bucket_policy_with_condition_key_of_another_action_is_refused(accounts, action, condition):
-    statement = policy("Deny", action, condition)
-    with pytest.raises(
-        S3Error, match="Conditions do not apply to combination of actions and resources"
-    ) as error:
-        put(accounts, statement)
-    assert error.value.code == "MalformedPolicy"
-    stored = json.dumps({"Statement": {**statement, "Principal": "*"}}).encode()
-    assert compile_policy(stored, "b", accounts).statements  # older releases accepted it
+    policy = bucket_policy(statement("Deny", action, condition))
+
+    with pytest.raises(S3Error, match=KEY_OF_ANOTHER_ACTION) as raised:
+        check(policy, "b", accounts)
+
+    assert raised.value.code == "MalformedPolicy"
+    # Older releases accepted the policy, so it must still compile if it is stored.
+    assert compile_policy(policy, "b", accounts).statements
 
 
 @pytest.mark.parametrize(
     ("effect", "action", "condition", "accepted"),
     [
-        ("Deny", "s3:DeleteObject", TAGGED, False),
-        ("Deny", ["s3:DeleteObject", "s3:Put*"], IN_HOME, False),
-        ("Allow", "s3:DeleteObject", {"StringNotEquals": {"s3:ExistingObjectTag/a": "b"}}, False),
-        ("Allow", "s3:DeleteObject", TAGGED, True),
-        ("Deny", "s3:DeleteObject", {"StringNotEquals": {"s3:ExistingObjectTag/a": "b"}}, True),
-        ("Deny", ["s3:GetObject", "s3:DeleteObject"], TAGGED, True),
-        ("Deny", "s3:*", TAGGED, True),
-        ("Deny", "s3:CreateBucket", {"StringEquals": {"s3:LocationConstraint": "eu-west-1"}}, True),
-        ("Deny", "iam:AttachRolePolicy", {"StringEquals": {"iam:PolicyARN": "arn:aws:iam::aws:a"}}, True),
+        pytest.param("Deny", "s3:DeleteObject", TAGGED, False, id="deny never applies"),
+        pytest.param(
+            "Deny", ["s3:DeleteObject", "s3:Put*"], IN_HOME, False, id="deny of several actions never applies"
+        ),
+        pytest.param(
+            "Allow",
+            "s3:DeleteObject",
+            {"StringNotEquals": {"s3:ExistingObjectTag/a": "b"}},
+            False,
+            id="allow always applies",
+        ),
+        pytest.param("Allow", "s3:DeleteObject", TAGGED, True, id="allow never applies"),
+        pytest.param(
+            "Deny",
+            "s3:DeleteObject",
+            {"StringNotEquals": {"s3:ExistingObjectTag/a": "b"}},
+            True,
+            id="deny always applies",
+        ),
+        pytest.param("Deny", ["s3:GetObject", "s3:DeleteObject"], TAGGED, True, id="one action has the key"),
+        pytest.param("Deny", "s3:*", TAGGED, True, id="all actions"),
+        pytest.param(
+            "Deny",
+            "s3:CreateBucket",
+            {"StringEquals": {"s3:LocationConstraint": "eu-west-1"}},
+            True,
+            id="key of CreateBucket",
+        ),
+        pytest.param(
+            "Deny",
+            "iam:AttachRolePolicy",
+            {"StringEquals": {"iam:PolicyARN": "arn:aws:iam::aws:a"}},
+            True,
+            id="key of IAM",
+        ),
     ],
 )
 def test_user_policy_is_refused_if_a_condition_key_of_another_action_weakens_it(
     effect, action, condition, accepted
 ):
-    document = json.dumps({"Statement": policy(effect, action, condition, "*")})
-    read_user_policy(document, "alice")  # older releases accepted all of them
+    policy = user_policy(statement(effect, action, condition, resource="*"))
+
+    # Older releases accepted all of these policies, so they must still be readable if they are stored.
+    read_user_policy(policy, "alice")
+
     if accepted:
-        check_user_policy(document)
-        return
-    with pytest.raises(S3Error, match="Conditions do not apply to combination of actions and resources"):
-        check_user_policy(document)
+        check_user_policy(policy)
+    else:
+        with pytest.raises(S3Error, match=KEY_OF_ANOTHER_ACTION):
+            check_user_policy(policy)
 
 
 @pytest.mark.parametrize(
@@ -223,59 +263,63 @@ def test_user_policy_is_refused_if_a_condition_key_of_another_action_weakens_it(
     ],
 )
 def test_condition_key_of_the_actions_is_accepted(accounts, action, condition):
-    put(accounts, policy("Deny", action, condition))
+    check(bucket_policy(statement("Deny", action, condition)), "b", accounts)
 
 
 @pytest.mark.parametrize(
-    ("effect", "condition", "accepted"),
+    ("effect", "operator", "key", "value", "accepted"),
     [
-        ("Allow", {"StringEquals": {"aws:ResourceOrgID": "o"}}, True),
-        ("Deny", {"StringEquals": {"aws:ResourceOrgID": "o"}}, False),
-        ("Allow", {"StringNotEquals": {"aws:ResourceOrgID": "o"}}, False),
-        ("Deny", {"StringNotEquals": {"aws:ResourceOrgID": "o"}}, True),
-        ("Allow", {"StringEqualsIfExists": {"aws:ResourceOrgID": "o"}}, False),
-        ("Deny", {"StringEqualsIfExists": {"aws:ResourceOrgID": "o"}}, True),
-        ("Allow", {"Null": {"aws:ResourceOrgID": "true"}}, False),
-        ("Allow", {"Null": {"aws:ResourceOrgID": "false"}}, True),
-        ("Deny", {"Null": {"aws:ResourceOrgID": "true"}}, True),
-        ("Allow", {"ForAllValues:StringEquals": {"aws:ResourceOrgPaths": "a"}}, False),
-        ("Deny", {"ForAllValues:StringEquals": {"aws:ResourceOrgPaths": "a"}}, True),
-        ("Allow", {"ForAnyValue:StringNotEquals": {"aws:ResourceOrgPaths": "a"}}, True),
-        ("Deny", {"ForAnyValue:StringNotEquals": {"aws:ResourceOrgPaths": "a"}}, False),
-        ("Deny", {"StringEquals": {"aws:ResourceTag/env": "prod"}}, False),
+        ("Allow", "StringEquals", "aws:ResourceOrgID", "o", True),
+        ("Deny", "StringEquals", "aws:ResourceOrgID", "o", False),
+        ("Allow", "StringNotEquals", "aws:ResourceOrgID", "o", False),
+        ("Deny", "StringNotEquals", "aws:ResourceOrgID", "o", True),
+        ("Allow", "StringEqualsIfExists", "aws:ResourceOrgID", "o", False),
+        ("Deny", "StringEqualsIfExists", "aws:ResourceOrgID", "o", True),
+        ("Allow", "Null", "aws:ResourceOrgID", "true", False),
+        ("Allow", "Null", "aws:ResourceOrgID", "false", True),
+        ("Deny", "Null", "aws:ResourceOrgID", "true", True),
+        ("Allow", "ForAllValues:StringEquals", "aws:ResourceOrgPaths", "a", False),
+        ("Deny", "ForAllValues:StringEquals", "aws:ResourceOrgPaths", "a", True),
+        ("Allow", "ForAnyValue:StringNotEquals", "aws:ResourceOrgPaths", "a", True),
+        ("Deny", "ForAnyValue:StringNotEquals", "aws:ResourceOrgPaths", "a", False),
+        ("Deny", "StringEquals", "aws:ResourceTag/env", "prod", False),
     ],
 )
 def test_missing_condition_key_is_accepted_if_it_makes_the_statement_stricter(
-    accounts, effect, condition, accepted
+    accounts, effect, operator, key, value, accepted
 ):
-    statement = policy(effect, "s3:*", condition)
-    readers = (put, lambda _, item: read_user_policy(json.dumps({"Statement": item}), "alice"))
-    for read in readers:
-        if accepted:
-            read(accounts, statement)
-            continue
-        (key,) = next(iter(condition.values()))
-        with pytest.raises(S3Error, match=key) as error:
-            read(accounts, statement)
-        assert error.value.code == "MalformedPolicy"
+    conditional = statement(effect, "s3:*", {operator: {key: value}})
+
+    if accepted:
+        check(bucket_policy(conditional), "b", accounts)
+        read_user_policy(user_policy(conditional), "alice")
+    else:
+        with pytest.raises(S3Error, match=key) as in_bucket_policy:
+            check(bucket_policy(conditional), "b", accounts)
+        with pytest.raises(S3Error, match=key) as in_user_policy:
+            read_user_policy(user_policy(conditional), "alice")
+        assert in_bucket_policy.value.code == "MalformedPolicy"
+        assert in_user_policy.value.code == "MalformedPolicy"
 
 
-def test_actions_of_keys_can_be_named():
-    named = {action.lower() for key in KEYS.values() for action in key.actions}
-    assert {action for action in named if action.startswith("s3:")} <= ACTIONS | {"s3:createbucket"}
+def test_policy_can_name_the_actions_of_every_condition_key():
+    actions = {action.lower() for key in KEYS.values() for action in key.actions}
+    s3_actions = {action for action in actions if action.startswith("s3:")}
+    assert s3_actions <= ACTIONS | {"s3:createbucket"}
 
 
 def test_user_policy_may_have_conditions_of_other_services():
     """Policies often name other services than S3. This server never gets requests for them."""
-    via = {"StringEquals": {"kms:ViaService": "s3.us-east-1.amazonaws.com"}}
+    via_service = {"StringEquals": {"kms:ViaService": "s3.us-east-1.amazonaws.com"}}
 
     def read(effect: str, action: str, condition: Any) -> None:
-        read_user_policy(json.dumps({"Statement": policy(effect, action, condition, "*")}), "alice")
+        read_user_policy(user_policy(statement(effect, action, condition, resource="*")), "alice")
 
-    read("Deny", "kms:Decrypt", via)
+    read("Deny", "kms:Decrypt", via_service)
     read("Deny", "ec2:CreateTags", {"StringEquals": {"aws:TagKeys": "a", "ec2:ResourceTag/env": "prod"}})
-    read("Allow", "*", via)
+    read("Allow", "*", via_service)
+
     with pytest.raises(S3Error, match="kms:ViaService"):
-        read("Deny", "*", via)
+        read("Deny", "*", via_service)
     with pytest.raises(S3Error, match="s3:MadeUp"):
         read("Allow", "s3:GetObject", {"StringEquals": {"s3:MadeUp": "a"}})

@@ -24,10 +24,18 @@ async def users_with(directory, expires):
         await app.stop()
 
 
-@pytest.mark.parametrize("expires", [END, "2100-01-01T00:00:00", "2100-01-01T02:00:00+02:00"])
+@pytest.mark.parametrize(
+    "expires",
+    [
+        pytest.param(END, id="UTC"),
+        pytest.param("2100-01-01T00:00:00", id="no time zone"),
+        pytest.param("2100-01-01T02:00:00+02:00", id="offset"),
+    ],
+)
 async def test_key_has_its_configured_expiry(tmp_path, expires):
     async with users_with(tmp_path / "data", expires) as users:
-        assert (await users.key("job")).expires == 4_102_444_800_000
+        key = await users.key("job")
+    assert key.expires == 4_102_444_800_000
 
 
 async def test_plugin_that_cannot_see_an_expiry_does_not_get_the_key(tmp_path):
@@ -36,10 +44,18 @@ async def test_plugin_that_cannot_see_an_expiry_does_not_get_the_key(tmp_path):
         assert await users.credentials("job") is None
 
 
-@pytest.mark.parametrize(("expires", "ends_sessions"), [(END, False), ("2099-01-01T00:00:00Z", True)])
+@pytest.mark.parametrize(
+    ("expires", "ends_sessions"),
+    [
+        pytest.param(END, False, id="same expiry"),
+        pytest.param("2099-01-01T00:00:00Z", True, id="changed expiry"),
+    ],
+)
 async def test_restart_ends_sessions_only_if_the_expiry_has_changed(tmp_path, expires, ends_sessions):
     async with users_with(tmp_path / "data", END) as users:
         before = await users.key("job")
     async with users_with(tmp_path / "data", expires) as users:
         after = await users.key("job")
+
+    # A session is bound to the `seq` of its key.
     assert (after.seq != before.seq) is ends_sessions

@@ -1,4 +1,4 @@
-"""The authorizer of bucket policies: the rights that the owner of a bucket can give."""
+"""The authorizer of bucket policies: the permissions that the owner of a bucket can give."""
 
 import json
 from types import SimpleNamespace
@@ -20,18 +20,28 @@ OPEN = {
 
 
 @pytest.fixture
-def vote(accounts, ask):
-    async def vote(action: str, *, who: str | None = None, acls: bool = True, effect="Allow", **more):
+def authorize(accounts, make_request):
+    """Decides a request to a bucket of the account "second", whose policy allows or denies everything."""
+
+    async def authorize(
+        action: str,
+        *,
+        access_key: str | None = None,
+        acls: bool = True,
+        effect="Allow",
+        operation="GetObject",
+        **access_fields,
+    ):
         document = json.dumps({"Statement": [{**OPEN, "Effect": effect}]}).encode()
 
         async def bucket_document(bucket: str, name: str) -> bytes:
             return document
 
-        x = ask("GET", "/b/k", operation=more.pop("operation", "GetObject"))
+        x = make_request("GET", "/b/k", operation=operation)
         x.services.metadata = SimpleNamespace(bucket_document=bucket_document)
         identity = ANONYMOUS
-        if who is not None:
-            identity = Identity(account=accounts.credentials(who)[0], access_key=who)
+        if access_key is not None:
+            identity = Identity(account=accounts.credentials(access_key)[0], access_key=access_key)
         x.authentication = Authentication(identity=identity)
         owner = accounts.credentials("second")[0].id
         access = Access(
@@ -39,41 +49,44 @@ def vote(accounts, ask):
             permission=Permission(action=action, right=AclRight.READ, on=Scope.OBJECT),
             bucket=SimpleNamespace(id="1", name="b", owner=owner, documents=("policy",)),
             exchange=x,
-            **more,
+            **access_fields,
         )
         return await PolicyAuthorizer(accounts, acls=acls).authorize(access)
 
-    return vote
+    return authorize
 
 
 @pytest.mark.parametrize(("acls", "decision"), [(True, Decision.ABSTAIN), (False, Decision.ALLOW)])
-async def test_policy_covers_objects_of_other_accounts_only_without_acls(vote, acls, decision):
-    found = SimpleNamespace(properties=ObjectProperties(owner="somebody"))
-    assert await vote("s3:GetObject", key="k", object=found, acls=acls) is decision
+async def test_policy_covers_objects_of_other_accounts_only_without_acls(authorize, acls, decision):
+    foreign_object = SimpleNamespace(properties=ObjectProperties(owner="somebody"))
+    assert await authorize("s3:GetObject", key="k", object=foreign_object, acls=acls) is decision
 
 
-async def test_deny_covers_objects_of_other_accounts(vote):
-    found = SimpleNamespace(properties=ObjectProperties(owner="somebody"))
-    assert await vote("s3:GetObject", key="k", object=found, effect="Deny") is Decision.DENY
+async def test_deny_covers_objects_of_other_accounts(authorize):
+    foreign_object = SimpleNamespace(properties=ObjectProperties(owner="somebody"))
+    assert await authorize("s3:GetObject", key="k", object=foreign_object, effect="Deny") is Decision.DENY
 
 
-async def test_bucket_owner_can_always_change_the_policy(vote):
+async def test_bucket_owner_can_always_change_the_policy(authorize):
     for action in ("s3:GetBucketPolicy", "s3:PutBucketPolicy", "s3:DeleteBucketPolicy"):
-        assert await vote(action, who="second", effect="Deny") is Decision.ABSTAIN
-        assert await vote(action, who="third", effect="Deny") is Decision.DENY
-    assert await vote("s3:GetBucketPolicyStatus", who="second", effect="Deny") is Decision.DENY
+        assert await authorize(action, access_key="second", effect="Deny") is Decision.ABSTAIN
+        assert await authorize(action, access_key="third", effect="Deny") is Decision.DENY
+    assert await authorize("s3:GetBucketPolicyStatus", access_key="second", effect="Deny") is Decision.DENY
 
 
 @pytest.mark.parametrize(
-    ("action", "who", "decision"),
+    ("action", "access_key", "decision"),
     [
-        ("s3:PutObject", "third", Decision.ALLOW),
-        ("s3:PutObject", "second", Decision.ABSTAIN),
-        ("s3:PutObject", None, Decision.ABSTAIN),
-        ("s3:AbortMultipartUpload", None, Decision.ALLOW),
-        ("s3:ListMultipartUploadParts", "second", Decision.ALLOW),
+        pytest.param("s3:PutObject", "third", Decision.ALLOW, id="initiator uploads"),
+        pytest.param("s3:PutObject", "second", Decision.ABSTAIN, id="bucket owner uploads"),
+        pytest.param("s3:PutObject", None, Decision.ABSTAIN, id="anonymous client uploads"),
+        pytest.param("s3:AbortMultipartUpload", None, Decision.ALLOW, id="anonymous client aborts"),
+        pytest.param("s3:ListMultipartUploadParts", "second", Decision.ALLOW, id="bucket owner lists"),
     ],
 )
-async def test_policy_lets_only_the_initiator_continue_an_upload(vote, action, who, decision):
+async def test_policy_lets_only_the_initiator_continue_an_upload(authorize, action, access_key, decision):
     upload = SimpleNamespace(initiator="the third")
-    assert await vote(action, who=who, key="k", upload=upload, operation="UploadPart") is decision
+    assert (
+        await authorize(action, access_key=access_key, key="k", upload=upload, operation="UploadPart")
+        is decision
+    )

@@ -1,7 +1,6 @@
 """``${*}``, ``${?}`` and ``${$}`` match these characters, and other variables are refused."""
 
 import json
-import re
 
 import pytest
 from bleepstore.auth.policies.bucket_policy import check
@@ -20,12 +19,18 @@ ALLOW = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::
 
 
 def document(version="2012-10-17", **changes):
-    return json.dumps({**({"Version": version} if version else {}), "Statement": ALLOW | changes})
+    """A policy whose statement is ALLOW with these changes."""
+    policy = {"Version": version} if version else {}
+    policy["Statement"] = ALLOW | changes
+    return json.dumps(policy)
 
 
 def matches(parts, text):
-    """The definition. A regular expression would backtrack for minutes on several ``*`` and a long text."""
-    ends = {0}
+    """The reference implementation of matching.
+
+    A regular expression would backtrack for minutes on several ``*`` and a long text.
+    """
+    ends = {0}  # the positions in the text at which the parts so far can end
     for part in parts:
         if part == "*":
             ends = set(range(min(ends), len(text) + 1)) if ends else ends
@@ -36,7 +41,7 @@ def matches(parts, text):
 
 
 @given(PARTS, TEXTS, st.sampled_from(["", "b" * LONG_TEXT]))
-def test_pattern_matches_as_the_definition(parts, text, padding):
+def test_pattern_matches_like_the_reference_implementation(parts, text, padding):
     expected = matches([*parts, *padding], text + padding)
     assert pattern_of("".join(parts) + padding).matches(text + padding) is expected
 
@@ -44,14 +49,24 @@ def test_pattern_matches_as_the_definition(parts, text, padding):
 @given(PARTS, TEXTS, st.text("a*?$", max_size=2))
 def test_answers_about_a_prefix_hold_for_its_keys(parts, prefix, rest):
     resources = PatternSet((pattern_of("".join(parts)),))
-    assert resources.has_prefix(prefix) <= resources.has(prefix + rest) <= resources.touches_prefix(prefix)
+
+    covers_all_keys = resources.has_prefix(prefix)
+    covers_this_key = resources.has(prefix + rest)
+    covers_some_key = resources.touches_prefix(prefix)
+
+    if covers_all_keys:
+        assert covers_this_key
+    if covers_this_key:
+        assert covers_some_key
 
 
 def test_special_character_is_not_a_wildcard_for_prefixes_and_keys():
-    star, folder = (PatternSet((pattern_of(text),)) for text in ("b${*}", "b/${*}${?}/*"))
+    star = PatternSet((pattern_of("b${*}"),))
     assert star.has_keys() is False
     assert star.has_prefix("b*") is False
     assert star.patterns[0].fixed is True
+
+    folder = PatternSet((pattern_of("b/${*}${?}/*"),))
     assert folder.has_prefix("b/*?/") is True
     assert folder.touches_prefix("b/*") is True
     assert folder.touches_prefix("b/*a") is False
@@ -69,16 +84,18 @@ def test_dollar_does_not_begin_a_variable():
 def test_other_variable_is_refused_by_name(variable):
     condition = {"StringLike": {"aws:Referer": ["a", "${*}" + variable]}}
     for changes in ({"Resource": "arn:aws:s3:::b/${$}" + variable}, {"Condition": condition}):
-        with pytest.raises(S3Error, match=re.escape(f"variable {variable} is not")):
+        with pytest.raises(S3Error, match="MalformedPolicy") as raised:
             check_user_policy(document(**changes))
+        assert f"variable {variable} " in raised.value.message
 
 
 @pytest.mark.parametrize("version", [None, "2008-10-17"])
 def test_special_characters_need_the_current_version(version):
     condition = {"StringEquals": {"aws:Referer": "${$}"}}
     for changes in ({"Resource": "arn:aws:s3:::b/${*}"}, {"Condition": condition}):
-        with pytest.raises(S3Error, match='must have "Version": "2012-10-17"'):
+        with pytest.raises(S3Error, match="MalformedPolicy") as raised:
             check_user_policy(document(version, **changes))
+        assert '"Version": "2012-10-17"' in raised.value.message
 
 
 @pytest.mark.parametrize(
@@ -92,7 +109,11 @@ def test_bucket_policy_cannot_use_special_character_as_wildcard(accounts, change
 
 
 @pytest.mark.parametrize(
-    ("source", "is_public"), [("arn:aws:s3:::${*}", False), ("arn:aws:s3:::${*}*", True)]
+    ("source", "is_public"),
+    [
+        pytest.param("arn:aws:s3:::${*}", False, id="literal star"),
+        pytest.param("arn:aws:s3:::${*}*", True, id="literal star and wildcard"),
+    ],
 )
 def test_policy_is_public_only_with_a_real_wildcard(accounts, source, is_public):
     text = document(Principal="*", Condition={"ArnEquals": {"aws:SourceArn": source}})
@@ -102,19 +123,43 @@ def test_policy_is_public_only_with_a_real_wildcard(accounts, source, is_public)
 @pytest.mark.parametrize(
     ("changes", "expected"),
     [
-        ({"Resource": "arn:aws:s3:::b/${$}"}, True),
-        ({"Condition": {"StringEquals": {"aws:Referer": "${?}"}}}, True),
-        ({"Action": "kms:*", "Condition": {"StringLike": {"kms:EncryptionContext:aws:s3:arn": "*"}}}, True),
-        ({"Action": ["s3:*", "kms:*"], "Condition": {"StringLikeIfExists": {"kms:ViaService": "*"}}}, True),
-        ({"Action": ["s3:*", "kms:*"], "Condition": {"StringLike": {"kms:ViaService": "*"}}}, False),
-        ({"Condition": {"Null": {"aws:TokenIssueTime": "true"}}}, False),
-        ({"Condition": {"StringEquals": {"s3:ExistingObjectTag/a:b:c": "d"}}}, False),
-        ({"Sid": "${*}", "Resource": "arn:aws:s3:::b/${aws:username}/$*"}, False),
+        pytest.param({"Resource": "arn:aws:s3:::b/${$}"}, True, id="special character in resource"),
+        pytest.param(
+            {"Condition": {"StringEquals": {"aws:Referer": "${?}"}}},
+            True,
+            id="special character in condition",
+        ),
+        pytest.param(
+            {"Action": "kms:*", "Condition": {"StringLike": {"kms:EncryptionContext:aws:s3:arn": "*"}}},
+            True,
+            id="KMS key with several colons",
+        ),
+        pytest.param(
+            {"Action": ["s3:*", "kms:*"], "Condition": {"StringLikeIfExists": {"kms:ViaService": "*"}}},
+            True,
+            id="IfExists on a KMS key",
+        ),
+        pytest.param(
+            {"Action": ["s3:*", "kms:*"], "Condition": {"StringLike": {"kms:ViaService": "*"}}},
+            False,
+            id="plain KMS key",
+        ),
+        pytest.param({"Condition": {"Null": {"aws:TokenIssueTime": "true"}}}, False, id="token issue time"),
+        pytest.param(
+            {"Condition": {"StringEquals": {"s3:ExistingObjectTag/a:b:c": "d"}}},
+            False,
+            id="tag name with colons",
+        ),
+        pytest.param(
+            {"Sid": "${*}", "Resource": "arn:aws:s3:::b/${aws:username}/$*"},
+            False,
+            id="special character in Sid",
+        ),
     ],
-    ids=str,
 )
 def test_only_policies_that_earlier_releases_refuse_need_the_key_level(changes, expected):
     text = document(**changes)
     check_user_policy(text)
     assert needs_key_level(text) is expected
-    assert needs_key_level(text.replace("{$}", "{\\u0024}")) is expected
+    with_json_escape = text.replace("{$}", "{\\u0024}")
+    assert needs_key_level(with_json_escape) is expected

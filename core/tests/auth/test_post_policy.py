@@ -1,4 +1,4 @@
-"""Policies of POST forms."""
+"""Policies of POST forms. The messages that begin with "Invalid according to Policy" are AWS's wording."""
 
 import base64
 import json
@@ -19,18 +19,20 @@ def encoded(*conditions: Any, expiration: Any = "2013-05-24T00:00:01.000Z", **mo
     return base64.b64encode(json.dumps(policy).encode()).decode()
 
 
-def refused(policy: str, fields: dict[str, str] | None = None, now: int = NOW) -> str:
-    with pytest.raises(S3Error) as caught:
+def denial_message(policy: str, fields: dict[str, str] | None = None, now: int = NOW) -> str:
+    """Check a form that must get AccessDenied, and return the message."""
+    with pytest.raises(S3Error) as raised:
         read_policy(policy).check(fields or FIELDS, "b", now)
-    assert caught.value.code == "AccessDenied"
-    return caught.value.message
+    assert raised.value.code == "AccessDenied"
+    return raised.value.message
 
 
-WHOLE = ({"bucket": "b"}, ["starts-with", "$key", "user/"], ["eq", "$Content-Type", "image/png"])
+CONDITIONS = ({"bucket": "b"}, ["starts-with", "$key", "user/"], ["eq", "$Content-Type", "image/png"])
+"""Conditions that cover the bucket and FIELDS."""
 
 
 def test_form_that_meets_its_policy_is_accepted():
-    read_policy(encoded(*WHOLE)).check(FIELDS, "b", NOW)
+    read_policy(encoded(*CONDITIONS)).check(FIELDS, "b", NOW)
 
 
 @pytest.mark.parametrize(
@@ -47,77 +49,88 @@ def test_form_that_meets_its_policy_is_accepted():
     ],
 )
 def test_error_names_the_failed_form_condition(condition):
-    said = refused(encoded(*WHOLE, condition))
-    assert said.startswith("Invalid according to Policy: Policy Condition failed: [")
+    message = denial_message(encoded(*CONDITIONS, condition))
+    assert message.startswith("Invalid according to Policy: Policy Condition failed: [")
 
 
 def test_every_field_must_be_covered():
     """Wire trap 15: a field without a condition is refused, except the four fields of the signature."""
-    said = refused(encoded(*WHOLE), {**FIELDS, "acl": "public-read"})
-    assert said == "Invalid according to Policy: Extra input fields: acl"
-    read_policy(encoded(*WHOLE)).check({**FIELDS, "x-ignore-this": "1"}, "b", NOW)
+    message = denial_message(encoded(*CONDITIONS), {**FIELDS, "acl": "public-read"})
+    assert message == "Invalid according to Policy: Extra input fields: acl"
+
+    read_policy(encoded(*CONDITIONS)).check({**FIELDS, "x-ignore-this": "1"}, "b", NOW)
 
 
 def test_bucket_must_be_covered():
-    assert refused(encoded(*WHOLE[1:])) == "Invalid according to Policy: Extra input fields: bucket"
+    policy = encoded(["starts-with", "$key", "user/"], ["eq", "$Content-Type", "image/png"])
+    message = denial_message(policy)
+    assert message == "Invalid according to Policy: Extra input fields: bucket"
 
 
 def test_empty_prefix_allows_any_value():
-    read_policy(encoded(*WHOLE, ["starts-with", "$x-amz-meta-tag", ""])).check(
-        {**FIELDS, "x-amz-meta-tag": "whatever"}, "b", NOW
-    )
+    policy = encoded(*CONDITIONS, ["starts-with", "$x-amz-meta-tag", ""])
+    read_policy(policy).check({**FIELDS, "x-amz-meta-tag": "whatever"}, "b", NOW)
 
 
 def test_starts_with_holds_for_each_of_several_content_types():
     policy = encoded({"bucket": "b"}, ["starts-with", "$key", ""], ["starts-with", "$Content-Type", "image/"])
     read_policy(policy).check({**FIELDS, "content-type": "image/jpg, image/gif"}, "b", NOW)
-    refused(policy, {**FIELDS, "content-type": "image/jpg, text/html"})
+
+    with pytest.raises(S3Error) as raised:
+        read_policy(policy).check({**FIELDS, "content-type": "image/jpg, text/html"}, "b", NOW)
+    assert raised.value.code == "AccessDenied"
 
 
 def test_form_with_expired_policy_is_refused():
-    assert refused(encoded(*WHOLE), now=NOW + 1001) == "Invalid according to Policy: Policy expired."
+    policy = encoded(*CONDITIONS, expiration="2013-05-24T00:00:01.000Z")
+    message = denial_message(policy, now=NOW + 1001)
+    assert message == "Invalid according to Policy: Policy expired."
 
 
 def test_post_policy_has_the_content_length_range():
-    assert read_policy(encoded(*WHOLE, ["content-length-range", 1, "10"])).length == (1, 10)
-    assert read_policy(encoded(*WHOLE)).length is None
-    both = encoded(*WHOLE, ["content-length-range", 1, 10], ["content-length-range", 5, 50])
-    assert read_policy(both).length == (5, 10)
+    assert read_policy(encoded(*CONDITIONS, ["content-length-range", 1, "10"])).length == (1, 10)
+    assert read_policy(encoded(*CONDITIONS)).length is None
+    two_ranges = encoded(*CONDITIONS, ["content-length-range", 1, 10], ["content-length-range", 5, 50])
+    assert read_policy(two_ranges).length == (5, 10)
 
 
 @pytest.mark.parametrize(
     "policy",
     [
-        "%%%",
-        base64.b64encode(b"[]").decode(),
-        base64.b64encode(b"[" * 100_000).decode(),
-        encoded(expiration=None),
-        encoded(expiration="tomorrow"),
-        encoded(more=1),
-        encoded("key"),
-        encoded({}),
-        encoded({"key": "a", "acl": "private"}),
-        encoded({"key": ["a"]}),
-        encoded(["eq", "key", "a"]),
-        encoded(["ends-with", "$key", "a"]),
-        encoded(["eq", "$key"]),
-        encoded(["content-length-range", 5, 1]),
-        encoded(["content-length-range", "a", "b"]),
-        encoded(["content-length-range", 1]),
-        encoded(["content-length-range", 0, float("inf")]),
-        encoded(["content-length-range", True, 5]),
-        base64.b64encode(
-            b'{"expiration": "2030-01-01T00:00:00Z", "conditions": [], "conditions": []}'
-        ).decode(),
-        base64.b64encode(b'{"expiration": "2013-05-24T00:00:01.000Z"}').decode(),
+        pytest.param("%%%", id="not base64"),
+        pytest.param(base64.b64encode(b"[]").decode(), id="array"),
+        pytest.param(base64.b64encode(b"[" * 100_000).decode(), id="deep nesting"),
+        pytest.param(encoded(expiration=None), id="no expiration"),
+        pytest.param(encoded(expiration="tomorrow"), id="expiration is not a date"),
+        pytest.param(encoded(more=1), id="unknown element"),
+        pytest.param(encoded("key"), id="condition is a string"),
+        pytest.param(encoded({}), id="empty condition"),
+        pytest.param(encoded({"key": "a", "acl": "private"}), id="two fields in a condition"),
+        pytest.param(encoded({"key": ["a"]}), id="value is a list"),
+        pytest.param(encoded(["eq", "key", "a"]), id="field without dollar"),
+        pytest.param(encoded(["ends-with", "$key", "a"]), id="unknown operator"),
+        pytest.param(encoded(["eq", "$key"]), id="no value"),
+        pytest.param(encoded(["content-length-range", 5, 1]), id="minimum above maximum"),
+        pytest.param(encoded(["content-length-range", "a", "b"]), id="bounds are not numbers"),
+        pytest.param(encoded(["content-length-range", 1]), id="no maximum"),
+        pytest.param(encoded(["content-length-range", 0, float("inf")]), id="infinite maximum"),
+        pytest.param(encoded(["content-length-range", True, 5]), id="boolean minimum"),
+        pytest.param(
+            base64.b64encode(
+                b'{"expiration": "2030-01-01T00:00:00Z", "conditions": [], "conditions": []}'
+            ).decode(),
+            id="repeated element",
+        ),
+        pytest.param(
+            base64.b64encode(b'{"expiration": "2013-05-24T00:00:01.000Z"}').decode(), id="no conditions"
+        ),
     ],
-    ids=lambda text: text[:24],
 )
 def test_unreadable_policy_is_an_invalid_policy_document(policy):
-    with pytest.raises(S3Error) as caught:
+    with pytest.raises(S3Error) as raised:
         read_policy(policy)
-    assert caught.value.code == "InvalidPolicyDocument"
-    assert caught.value.status == 400
+    assert raised.value.code == "InvalidPolicyDocument"
+    assert raised.value.status == 400
 
 
 @pytest.mark.ci
@@ -129,33 +142,34 @@ def test_random_post_policy_never_allows_an_uncovered_form(value):
 
 
 @pytest.mark.parametrize(
-    ("bounds", "cause"),
+    ("bounds", "named", "cause"),
     [
-        ([0, 10485760.0], "the maximum is 10485760.0: write it as the integer 10485760"),
-        ([0, 1e7], "write it as the integer 10000000"),
-        ([1.5, 10], "the minimum is 1.5, but must be a whole number"),
-        ([0, 1e300], "the maximum is 1e+300, but must be a whole number"),
-        ([-1, 10], "the minimum is -1, but must not be negative"),
-        ([0, True], "the maximum is true, but must be a whole number"),
-        ([None, 10], "the minimum is null, but must be a whole number"),
-        ([0, "10MB"], 'the maximum is "10MB", but must be a whole number'),
-        ([0, "9" * 5000], "but must be a whole number"),
-        ([5, 1], "the minimum 5 is above the maximum 1"),
-        ([1], "needs a minimum and a maximum"),
+        pytest.param([0, 10485760.0], "maximum is 10485760.0", "integer 10485760", id="decimal point"),
+        pytest.param([0, 1e7], "maximum", "integer 10000000", id="exponent"),
+        pytest.param([1.5, 10], "minimum is 1.5", "whole number", id="fraction"),
+        pytest.param([0, 1e300], "maximum is 1e+300", "whole number", id="inexact float"),
+        pytest.param([-1, 10], "minimum is -1", "negative", id="negative"),
+        pytest.param([0, True], "maximum is true", "whole number", id="boolean"),
+        pytest.param([None, 10], "minimum is null", "whole number", id="null"),
+        pytest.param([0, "10MB"], 'maximum is "10MB"', "whole number", id="unit"),
+        pytest.param([0, "9" * 5000], "maximum", "whole number", id="too many digits"),
+        pytest.param([5, 1], "minimum 5", "above the maximum 1", id="minimum above maximum"),
+        pytest.param([1], "minimum and a maximum", "needs", id="no maximum"),
     ],
 )
-def test_invalid_size_limit_is_refused_with_its_cause(bounds, cause):
-    with pytest.raises(S3Error) as caught:
+def test_invalid_size_limit_is_refused_with_its_cause(bounds, named, cause):
+    with pytest.raises(S3Error) as raised:
         read_policy(encoded(["content-length-range", *bounds]))
-    assert caught.value.code == "InvalidPolicyDocument"
-    assert cause in caught.value.message
+    assert raised.value.code == "InvalidPolicyDocument"
+    assert named in raised.value.message
+    assert cause in raised.value.message
 
 
 def test_size_limit_beyond_64_bits_is_accepted():
     assert read_policy(encoded(["content-length-range", 0, 10**30])).length == (0, 10**30)
 
 
-def test_value_that_is_no_string_is_refused_with_the_name_of_its_field():
-    with pytest.raises(S3Error) as caught:
+def test_value_that_is_not_a_string_is_refused_with_the_name_of_its_field():
+    with pytest.raises(S3Error) as raised:
         read_policy(encoded({"success_action_status": 201.0}))
-    assert "success_action_status" in caught.value.message
+    assert "success_action_status" in raised.value.message

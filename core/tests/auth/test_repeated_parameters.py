@@ -26,7 +26,7 @@ def signature_of(query, header_lines, names):
 
 
 @pytest.fixture(params=["header", "presigned"])
-def request_with(request, ask):
+def request_with(request, make_request):
     """Returns the request that was signed for one query, and is sent with another."""
 
     def with_header(signed, sent):
@@ -34,14 +34,14 @@ def request_with(request, ask):
         signature = signature_of(signed, f"host:localhost\nx-amz-date:{DATE}\n", names)
         fields = f"Credential={ACCESS_KEY}/{SCOPE}, SignedHeaders={names}, Signature={signature}"
         headers = {"host": "localhost", "x-amz-date": DATE, "x-amz-content-sha256": UNSIGNED}
-        return ask("GET", f"/b?{sent}", {**headers, "authorization": f"AWS4-HMAC-SHA256 {fields}"})
+        return make_request("GET", f"/b?{sent}", {**headers, "authorization": f"AWS4-HMAC-SHA256 {fields}"})
 
     def presigned(signed, sent):
         credential = quote(f"{ACCESS_KEY}/{SCOPE}", safe="")
         fields = f"X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={credential}&X-Amz-Date={DATE}"
         fields += "&X-Amz-Expires=60&X-Amz-SignedHeaders=host"
         signature = signature_of(f"{signed}&{fields}", "host:localhost\n", "host")
-        return ask("GET", f"/b?{sent}&{fields}&X-Amz-Signature={signature}", {"host": "localhost"})
+        return make_request("GET", f"/b?{sent}&{fields}&X-Amz-Signature={signature}", {"host": "localhost"})
 
     return with_header if request.param == "header" else presigned
 
@@ -55,7 +55,8 @@ def request_with(request, ask):
     ],
 )
 async def test_values_signed_in_their_sent_order_are_accepted(authenticator, request_with, query):
-    assert await authenticator.authenticate(request_with(query, query))
+    authentication = await authenticator.authenticate(request_with(signed=query, sent=query))
+    assert authentication is not None
 
 
 @pytest.mark.parametrize(
@@ -66,7 +67,8 @@ async def test_values_signed_in_their_sent_order_are_accepted(authenticator, req
     ],
 )
 async def test_sorted_signature_allows_any_order(authenticator, request_with, signed, sent):
-    assert await authenticator.authenticate(request_with(signed, sent))
+    authentication = await authenticator.authenticate(request_with(signed, sent))
+    assert authentication is not None
 
 
 @pytest.mark.parametrize(
@@ -78,6 +80,7 @@ async def test_sorted_signature_allows_any_order(authenticator, request_with, si
     ],
 )
 async def test_signature_of_unsorted_values_allows_no_other_query(authenticator, request_with, signed, sent):
-    with pytest.raises(S3Error) as refusal:
-        await authenticator.authenticate(request_with(signed, sent))
-    assert refusal.value.code == "SignatureDoesNotMatch"
+    x = request_with(signed, sent)
+    with pytest.raises(S3Error) as raised:
+        await authenticator.authenticate(x)
+    assert raised.value.code == "SignatureDoesNotMatch"

@@ -48,16 +48,18 @@ def store() -> Store:
 
 
 @pytest.fixture
-def x(ask: Any, store: Store) -> Exchange:
-    x = ask("GET", "/b/k", now=NOW)
+def x(make_request: Any, store: Store) -> Exchange:
+    x = make_request("GET", "/b/k", now=NOW)
     x.services.metadata = x.services.users = store
     return x
 
 
 async def sign_with_session(x: Exchange, parent: str = "alice", managed: tuple[str, ...] = ()) -> Identity:
     """Authenticate the request with a session that lasts from NOW until END."""
-    secret, seq = (ALICE.secret, ALICE.seq) if parent == "alice" else (Secret(f"{parent}-secret"), 0)
-    key = token_key(secret, Store.store_id, seq)
+    if parent == "alice":
+        key = token_key(ALICE.secret, Store.store_id, ALICE.seq)
+    else:
+        key = token_key(Secret(f"{parent}-secret"), Store.store_id, 0)
     keys = issue(key, Store.store_id, parent, END, Claims(NOW, managed=managed))
     identity, _ = await find_signer(x, x.services.accounts, keys.access_key, "test", keys.token.reveal())
     x.authentication = Authentication(identity=identity)
@@ -69,75 +71,95 @@ async def sign_with_key(x: Exchange) -> None:
     x.authentication = Authentication(identity=identity)
 
 
-async def code_of(call: Any) -> str:
-    with pytest.raises(S3Error) as refusal:
-        await call
-    return refusal.value.code
-
-
-@pytest.mark.parametrize(("key_end", "end"), [(None, END), (END + 1, END), (END - 1, END - 1)])
-async def test_session_ends_at_its_own_expiry_or_the_earlier_one_of_its_key(x, store, key_end, end):
+@pytest.mark.parametrize(
+    ("key_end", "session_end"),
+    [
+        pytest.param(None, END, id="key never expires"),
+        pytest.param(END + 1, END, id="key expires later"),
+        pytest.param(END - 1, END - 1, id="key expires earlier"),
+    ],
+)
+async def test_session_ends_at_its_own_expiry_or_the_earlier_one_of_its_key(x, store, key_end, session_end):
     store.change_alice(ALICE._replace(expires=key_end))
-    assert (await sign_with_session(x)).expires == end
+    identity = await sign_with_session(x)
+    assert identity.expires == session_end
 
 
 async def test_restore_ends_the_sessions_from_before_it(x, store):
     store.restored_at = NOW + 1
-    assert await code_of(sign_with_session(x)) == "InvalidToken"
+    with pytest.raises(S3Error) as raised:
+        await sign_with_session(x)
+    assert raised.value.code == "InvalidToken"
 
 
 async def test_session_from_the_moment_of_a_restore_is_valid(x, store):
-    """STS gives this time to new sessions while the clock is behind that of the restore."""
+    """STS gives this time to new sessions while the clock is behind the time of the restore."""
     store.restored_at = NOW
-    assert (await sign_with_session(x)).session
+    identity = await sign_with_session(x)
+    assert identity.session
 
 
 @pytest.mark.parametrize(
     ("key", "code"),
     [
-        (None, "InvalidAccessKeyId"),
-        (ALICE._replace(expires=NOW), "InvalidAccessKeyId"),
-        (ALICE._replace(seq=8), "InvalidToken"),
-        (ALICE._replace(secret=Secret("new-secret")), "InvalidToken"),
+        pytest.param(None, "InvalidAccessKeyId", id="deleted"),
+        pytest.param(ALICE._replace(expires=NOW), "InvalidAccessKeyId", id="expired"),
+        pytest.param(ALICE._replace(seq=8), "InvalidToken", id="changed"),
+        pytest.param(ALICE._replace(secret=Secret("new-secret")), "InvalidToken", id="new secret"),
     ],
-    ids=["deleted", "expired", "changed", "new secret"],
 )
 async def test_change_of_the_key_ends_its_session_during_a_request(x, store, key, code):
     await sign_with_session(x)
     store.change_alice(key)
-    assert await code_of(renewed_identity(x)) == code
+    with pytest.raises(S3Error) as raised:
+        await renewed_identity(x)
+    assert raised.value.code == code
 
 
 async def test_session_expires_during_a_request(x):
     identity = await sign_with_session(x)
+
     x.now = END - 1
-    assert await renewed_identity(x) is identity
+    renewed = await renewed_identity(x)
+    assert renewed is identity
+
     x.now = END
-    assert await code_of(renewed_identity(x)) == "ExpiredToken"
+    with pytest.raises(S3Error) as raised:
+        await renewed_identity(x)
+    assert raised.value.code == "ExpiredToken"
 
 
 async def test_renewed_session_keeps_its_expiry(x, store):
     await sign_with_session(x)
     store.change_alice(ALICE)
-    assert (await renewed_identity(x)).expires == END
+    renewed = await renewed_identity(x)
+    assert renewed.expires == END
 
 
 async def test_key_expires_during_a_request(x, store):
     store.change_alice(ALICE._replace(expires=END))
     await sign_with_key(x)
     x.now = END
-    assert await code_of(renewed_identity(x)) == "InvalidAccessKeyId"
+
+    with pytest.raises(S3Error) as raised:
+        await renewed_identity(x)
+
+    assert raised.value.code == "InvalidAccessKeyId"
 
 
 @pytest.mark.parametrize(
     "key",
-    [ALICE._replace(secret=Secret("new-secret")), ALICE._replace(user=replace(ALICE.user, id="2"))],
-    ids=["new secret", "other user"],
+    [
+        pytest.param(ALICE._replace(secret=Secret("new-secret")), id="new secret"),
+        pytest.param(ALICE._replace(user=replace(ALICE.user, id="2")), id="other user"),
+    ],
 )
 async def test_running_request_does_not_continue_with_a_replaced_key(x, store, key):
     await sign_with_key(x)
     store.change_alice(key)
-    assert await code_of(renewed_identity(x)) == "InvalidAccessKeyId"
+    with pytest.raises(S3Error) as raised:
+        await renewed_identity(x)
+    assert raised.value.code == "InvalidAccessKeyId"
 
 
 async def test_cached_session_of_an_account_outlasts_changes_of_users(x, store):

@@ -17,9 +17,9 @@ NOW = 1_369_353_600_000
 POLICY = "eyJhIjogMX0="
 
 
-def fields(date: str, day: str | None = None) -> dict[str, str]:
+def signed_form(date: str) -> dict[str, str]:
     """A form of this date with a valid signature."""
-    day = date[:8] if day is None else day
+    day = date[:8]
     return {
         "policy": POLICY,
         "x-amz-algorithm": "AWS4-HMAC-SHA256",
@@ -31,26 +31,35 @@ def fields(date: str, day: str | None = None) -> dict[str, str]:
 
 @pytest.mark.parametrize("date", ["20130524T000000Z", "20130524"])
 @pytest.mark.parametrize("now", [NOW - SKEW, NOW, NOW + WEEK * 1000])
-async def test_form_is_accepted_for_seven_days(authenticator: Any, ask: Any, date: str, now: int) -> None:
-    identity = await authenticator.authenticate_form(ask("POST", "/b", now=now), fields(date))
+async def test_form_is_accepted_for_seven_days(
+    authenticator: Any, make_request: Any, date: str, now: int
+) -> None:
+    identity = await authenticator.authenticate_form(make_request("POST", "/b", now=now), signed_form(date))
     assert identity.access_key == "second"
 
 
 @pytest.mark.parametrize(
     ("now", "message"),
-    [(NOW - SKEW - 1, "Request is not yet valid"), (NOW + WEEK * 1000 + 1, "Request has expired")],
+    [
+        pytest.param(NOW - SKEW - 1, "Request is not yet valid", id="too early"),
+        pytest.param(NOW + WEEK * 1000 + 1, "Request has expired", id="too late"),
+    ],
 )
-async def test_form_signed_over_seven_days_ago_is_denied(
-    authenticator: Any, ask: Any, now: int, message: str
+async def test_form_outside_its_seven_days_is_denied(
+    authenticator: Any, make_request: Any, now: int, message: str
 ) -> None:
-    with pytest.raises(S3Error) as caught:
-        await authenticator.authenticate_form(ask("POST", "/b", now=now), fields("20130524T000000Z"))
-    assert caught.value.code == "AccessDenied"
-    assert caught.value.message == message
+    with pytest.raises(S3Error) as raised:
+        await authenticator.authenticate_form(
+            make_request("POST", "/b", now=now), signed_form("20130524T000000Z")
+        )
+    assert raised.value.code == "AccessDenied"
+    assert raised.value.message == message
 
 
 @pytest.mark.parametrize("date", ["yesterday", "20131399T000000Z", "\u0662\u0660130524"])
-async def test_form_without_a_date_is_malformed(authenticator: Any, ask: Any, date: str) -> None:
-    with pytest.raises(S3Error) as caught:
-        await authenticator.authenticate_form(ask("POST", "/b"), fields(date))
-    assert caught.value.status == 400
+async def test_form_with_an_invalid_date_is_malformed(
+    authenticator: Any, make_request: Any, date: str
+) -> None:
+    with pytest.raises(S3Error) as raised:
+        await authenticator.authenticate_form(make_request("POST", "/b"), signed_form(date))
+    assert raised.value.status == 400
