@@ -21,21 +21,16 @@ from botocore.model import ServiceModel
 from botocore.parsers import create_parser
 
 MODEL = ServiceModel(Loader().load_service_model("s3", "service-2"), "s3")
-CONSTANT: dict[str, tuple[str, dict[str, Any]]] = {
-    "GetBucketAbac": ("AbacStatus", {"AbacStatus": {"Status": "Disabled"}}),
-    "GetBucketAccelerateConfiguration": ("AccelerateConfiguration", {}),
-}
-"""Root element (from the API reference) and the result of the SDK, by operation."""
 
 
 def parsed(operation: str, body: bytes, status: int = 200) -> dict[str, Any]:
     """Parse a body with the SDK."""
     response = {"status_code": status, "headers": {}, "body": body, "context": {"operation_name": operation}}
-    found: dict[str, Any] = create_parser("rest-xml").parse(
+    result: dict[str, Any] = create_parser("rest-xml").parse(
         response, MODEL.operation_model(operation).output_shape
     )
-    del found["ResponseMetadata"]
-    return found
+    del result["ResponseMetadata"]
+    return result
 
 
 def exchange(region: str) -> Any:
@@ -45,29 +40,33 @@ def exchange(region: str) -> Any:
     )
 
 
-async def answer(handler: Any, region: str = "us-east-1") -> Reply | S3Error:
-    try:
-        reply = await handler(exchange(region))
-    except S3Error as error:
-        return error
-    assert isinstance(reply, Reply)
-    return reply
-
-
 @pytest.mark.anyio
 async def test_unconfigured_documents_are_read_by_the_sdk():
-    found = {}
+    roots = {}
+    sdk_results = {}
     for operation, handler in UNCONFIGURED.items():
         if operation in SWITCHED_OFF:
             continue
-        reply = await answer(handler)
-        if isinstance(reply, Reply) and reply.body:
+        try:
+            reply = await handler(exchange("us-east-1"))
+        except S3Error:
+            continue
+        assert isinstance(reply, Reply)
+        if reply.body:
             assert isinstance(reply.body, bytes)
             assert reply.headers["content-type"] == "application/xml"
-            namespace, _, root = ElementTree.fromstring(reply.body).tag.rpartition("}")
-            assert namespace == "{" + NAMESPACE
-            found[operation] = (root, parsed(operation, reply.body))
-    assert found == CONSTANT
+            roots[operation] = ElementTree.fromstring(reply.body).tag
+            sdk_results[operation] = parsed(operation, reply.body)
+
+    # The root elements are from the API reference.
+    assert roots == {
+        "GetBucketAbac": f"{{{NAMESPACE}}}AbacStatus",
+        "GetBucketAccelerateConfiguration": f"{{{NAMESPACE}}}AccelerateConfiguration",
+    }
+    assert sdk_results == {
+        "GetBucketAbac": {"AbacStatus": {"Status": "Disabled"}},
+        "GetBucketAccelerateConfiguration": {},
+    }
 
 
 @pytest.mark.anyio
@@ -76,15 +75,17 @@ async def test_unconfigured_documents_are_read_by_the_sdk():
 )
 async def test_location_is_read_by_the_sdk(region: str, expected: str | None):
     """Wire trap 16: empty in us-east-1."""
-    reply = await answer(get_bucket_location, region)
+    reply = await get_bucket_location(exchange(region))
+
     assert isinstance(reply, Reply)
     assert isinstance(reply.body, bytes)
     # The shape must give the same result as the handler.
-    named = shapes.LocationConstraint(location_constraint=expected)
-    assert ElementTree.canonicalize(reply.body) == ElementTree.canonicalize(xml.write(named))
-    found: dict[str, Any] = {}
-    parse_get_bucket_location(found, SimpleNamespace(raw=True, content=reply.body))
-    assert found == {"LocationConstraint": expected}
+    shape = shapes.LocationConstraint(location_constraint=expected)
+    assert ElementTree.canonicalize(reply.body) == ElementTree.canonicalize(xml.write(shape))
+
+    sdk_result: dict[str, Any] = {}
+    parse_get_bucket_location(sdk_result, SimpleNamespace(raw=True, content=reply.body))
+    assert sdk_result == {"LocationConstraint": expected}
 
 
 @pytest.mark.parametrize("key", ["a", "<&>\"'", "tab\tline\nreturn\r", "ключ"])

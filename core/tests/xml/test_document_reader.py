@@ -29,10 +29,10 @@ XML_BYTES = Settings().server.limits.xml_bytes
 
 
 def assert_malformed(shape: type, document: bytes) -> None:
-    with pytest.raises(S3Error) as caught:
+    with pytest.raises(S3Error) as raised:
         xml.read(shape, document)
-    assert caught.value.code == "MalformedXML"
-    assert caught.value.status == 400
+    assert raised.value.code == "MalformedXML"
+    assert raised.value.status == 400
 
 
 # --- differences between clients --------------------------------------------------------------------
@@ -48,7 +48,7 @@ def assert_malformed(shape: type, document: bytes) -> None:
         'Tagging xmlns=""',
     ],
 )
-def test_document_without_namespace_is_accepted(opening: str):
+def test_document_with_a_known_namespace_or_none_is_accepted(opening: str):
     """Wire trap 52: with or without namespace."""
     document = f"<{opening}><TagSet><Tag><Key>k</Key><Value>v</Value></Tag></TagSet></Tagging>"
     assert xml.read(Tagging, document.encode()) == Tagging(tag_set=(Tag(key="k", value="v"),))
@@ -91,9 +91,12 @@ def test_unknown_elements_are_ignored_with_their_children():
 
 
 def test_whitespace_around_elements_and_numbers_is_ignored():
-    document = b"\n<CompleteMultipartUpload>\n <Part>\t<PartNumber> 3\n</PartNumber><ETag>e</ETag></Part>\n"
-    read = xml.read(CompleteMultipartUpload, document.lstrip() + b"</CompleteMultipartUpload>\n")
-    assert read.parts == (CompletedPart(e_tag="e", part_number=3),)
+    document = (
+        b"<CompleteMultipartUpload>\n <Part>\t<PartNumber> 3\n</PartNumber><ETag>e</ETag></Part>\n"
+        b"</CompleteMultipartUpload>\n"
+    )
+    upload = xml.read(CompleteMultipartUpload, document)
+    assert upload.parts == (CompletedPart(e_tag="e", part_number=3),)
 
 
 def test_whitespace_in_text_is_kept():
@@ -162,7 +165,7 @@ def test_supported_encodings_are_accepted(encoding: str):
         b'<?xml version="1.0" encoding="utf-16"?><Delete/>',
     ],
 )
-def test_document_of_another_operation_is_malformed(document: bytes):
+def test_invalid_delete_document_is_malformed(document: bytes):
     assert_malformed(Delete, document)
 
 
@@ -179,7 +182,20 @@ def test_invalid_boolean_is_malformed(text: str):
 
 
 @pytest.mark.parametrize(
-    "text", ["", "-", "+-1", "1.0", "0x1", "1e3", "1_000", "²", "٣", "9" * 21, "9" * 5000]
+    "text",
+    [
+        "",
+        "-",
+        "+-1",
+        "1.0",
+        "0x1",
+        "1e3",
+        "1_000",
+        "²",
+        "٣",
+        "9" * 21,
+        pytest.param("9" * 5000, id="5000 digits"),
+    ],
 )
 def test_invalid_integer_is_malformed(text: str):
     part = f"<Part><ETag>e</ETag><PartNumber>{text}</PartNumber></Part>"
@@ -188,9 +204,9 @@ def test_invalid_integer_is_malformed(text: str):
     )
 
 
-@pytest.mark.parametrize("missing", ["<ETag>e</ETag>", "<PartNumber>1</PartNumber>"])
-def test_missing_required_element_is_malformed(missing: str):
-    document = f"<CompleteMultipartUpload><Part>{missing}</Part></CompleteMultipartUpload>"
+@pytest.mark.parametrize("only_child", ["<ETag>e</ETag>", "<PartNumber>1</PartNumber>"])
+def test_missing_required_element_is_malformed(only_child: str):
+    document = f"<CompleteMultipartUpload><Part>{only_child}</Part></CompleteMultipartUpload>"
     assert_malformed(CompleteMultipartUpload, document.encode())
 
 
@@ -233,26 +249,35 @@ def bomb(declarations: str) -> str:
     return f"<!DOCTYPE d [{declarations}]><Delete><Object><Key>&a;</Key></Object></Delete>"
 
 
-BOMBS = {
-    "laughs": bomb(
-        '<!ENTITY z "haha">' + "".join(f'<!ENTITY {x} "{f"&{y};" * 10}">' for x, y in pairwise("abcdefgz"))
-    ),
-    "quadratic": bomb(f'<!ENTITY b "{"b" * 50_000}"><!ENTITY a "{"&b;" * 1000}">'),
-    "external": bomb('<!ENTITY a SYSTEM "file:///etc/passwd">'),
-    "parameter": bomb('<!ENTITY % p SYSTEM "http://127.0.0.1:1/x"> %p;'),
-    "public": '<!DOCTYPE Delete PUBLIC "-//x//y" "http://127.0.0.1:1/x"><Delete/>',
-    "declaration": "<!DOCTYPE Delete><Delete/>",
-}
+def billion_laughs() -> str:
+    """Each entity expands to ten of the next one."""
+    declarations = '<!ENTITY z "haha">'
+    for outer, inner in pairwise("abcdefgz"):
+        references = f"&{inner};" * 10
+        declarations += f'<!ENTITY {outer} "{references}">'
+    return bomb(declarations)
 
 
-@pytest.mark.parametrize("kind", BOMBS)
-def test_entity_bombs_are_malformed_and_use_no_memory(kind: str):
+@pytest.mark.parametrize(
+    "document",
+    [
+        pytest.param(billion_laughs(), id="laughs"),
+        pytest.param(bomb(f'<!ENTITY b "{"b" * 50_000}"><!ENTITY a "{"&b;" * 1000}">'), id="quadratic"),
+        pytest.param(bomb('<!ENTITY a SYSTEM "file:///etc/passwd">'), id="external"),
+        pytest.param(bomb('<!ENTITY % p SYSTEM "http://127.0.0.1:1/x"> %p;'), id="parameter"),
+        pytest.param('<!DOCTYPE Delete PUBLIC "-//x//y" "http://127.0.0.1:1/x"><Delete/>', id="public"),
+        pytest.param("<!DOCTYPE Delete><Delete/>", id="declaration"),
+    ],
+)
+def test_entity_bombs_are_malformed_and_use_no_memory(document: str):
     tracemalloc.start()
     try:
-        assert_malformed(Delete, BOMBS[kind].encode())
-        assert tracemalloc.get_traced_memory()[1] < 1_000_000
+        assert_malformed(Delete, document.encode())
+        _, peak_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
+
+    assert peak_bytes < 1_000_000
 
 
 @pytest.mark.parametrize("element", ["New", "Object", "o:New"])
@@ -267,9 +292,9 @@ def test_deep_nesting_is_malformed(element: str):
 
 
 def test_too_many_attributes_are_malformed():
-    few = " ".join(f'a{n}="1"' for n in range(MAX_ATTRIBUTES))
-    assert xml.read(Delete, f"<Delete {few}/>".encode()) == Delete()
-    assert_malformed(Delete, f'<Delete {few} more="1"/>'.encode())
+    attributes = " ".join(f'a{number}="1"' for number in range(MAX_ATTRIBUTES))
+    assert xml.read(Delete, f"<Delete {attributes}/>".encode()) == Delete()
+    assert_malformed(Delete, f'<Delete {attributes} more="1"/>'.encode())
 
 
 def test_thousand_long_keys_are_within_limits():
@@ -293,6 +318,8 @@ def test_ten_thousand_parts_with_checksums_are_within_limits():
     )
     document = f'<CompleteMultipartUpload xmlns="{NAMESPACE}">\n{items}</CompleteMultipartUpload>'.encode()
     assert len(document) <= XML_BYTES
+
     parts = xml.read(CompleteMultipartUpload, document).parts
+
     assert [part.part_number for part in parts] == list(range(1, 10_001))
     assert parts[-1] == CompletedPart(e_tag=f'"{10_000:032x}"', checksum_sha512="A" * 88, part_number=10_000)

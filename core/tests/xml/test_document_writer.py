@@ -1,4 +1,4 @@
-"""The written documents, and that the parser reads them."""
+"""The XML that the writer produces. The parser must read it back unchanged."""
 
 import functools
 from typing import Any
@@ -66,14 +66,14 @@ def test_flattened_lists_have_no_wrapper():
     assert xml.write(result) == root(inner)
 
 
-def test_wrapped_lists_have_their_wrapper_also_when_empty():
-    assert xml.write(ListAllMyBucketsResult(buckets=())) == root(
-        "<Buckets></Buckets>", "ListAllMyBucketsResult"
-    )
-    assert xml.write(Tagging(tag_set=())) == root("<TagSet></TagSet>", "Tagging")
+def test_wrapped_lists_have_their_wrapper_even_if_empty():
+    no_buckets = xml.write(ListAllMyBucketsResult(buckets=()))
+    no_tags = xml.write(Tagging(tag_set=()))
+    assert no_buckets == root("<Buckets></Buckets>", "ListAllMyBucketsResult")
+    assert no_tags == root("<TagSet></TagSet>", "Tagging")
 
 
-def test_the_id_of_an_owner_comes_first():
+def test_id_of_an_owner_comes_first():
     """The order differs from the model, because some clients need it."""
     result = ListAllMyBucketsResult(owner=Owner(display_name="d", id="i"))
     inner = "<Owner><ID>i</ID><DisplayName>d</DisplayName></Owner>"
@@ -104,18 +104,27 @@ def test_root_that_is_text_may_be_empty(region: str | None):
 @given(st.text(st.characters()))
 def test_document_is_well_formed_for_any_key(key: str):
     """Wire trap 38: characters that XML cannot represent never break it (``encoding-type=url`` has them)."""
-    read = ElementTree.fromstring(xml.write(Tagging(tag_set=(Tag(key=key, value=key),))))
-    said = "".join(c if _legal(c) else "\ufffd" for c in key)
-    assert [element.text or "" for element in read.iter() if not len(element)] == [said, said]
+    document = xml.write(Tagging(tag_set=(Tag(key=key, value=key),)))
+
+    tree = ElementTree.fromstring(document)
+    leaf_texts = [element.text or "" for element in tree.iter() if len(element) == 0]
+    expected = "".join(character if is_legal(character) else "\ufffd" for character in key)
+    assert leaf_texts == [expected, expected]
 
 
-def _legal(c: str) -> bool:
-    """Char of https://www.w3.org/TR/xml/#charsets."""
-    return c in "\t\n\r" or " " <= c <= "\ud7ff" or "\ue000" <= c <= "\ufffd" or c >= "\U00010000"
+def is_legal(character: str) -> bool:
+    """Whether XML can represent the character: https://www.w3.org/TR/xml/#charsets."""
+    return (
+        character in "\t\n\r"
+        or " " <= character <= "\ud7ff"
+        or "\ue000" <= character <= "\ufffd"
+        or character >= "\U00010000"
+    )
 
 
 LEGAL = st.characters(
-    exclude_categories=["Cs"], exclude_characters=[c for c in map(chr, range(2**16)) if not _legal(c)]
+    exclude_categories=["Cs"],
+    exclude_characters=[character for character in map(chr, range(2**16)) if not is_legal(character)],
 )
 
 
@@ -130,12 +139,12 @@ def values(shape: type) -> st.SearchStrategy[Any]:
 
 
 def field_values(shape: type, element: Element) -> st.SearchStrategy[Any]:
-    one = scalars(element.kind)
+    single = scalars(element.kind)
     if element.many:
-        few = st.lists(one, max_size=2).map(tuple)
-        return few if element.required or default(shape, element) == () else few | st.none()
+        several = st.lists(single, max_size=2).map(tuple)
+        return several if element.required or default(shape, element) == () else several | st.none()
     # Attributes and text are always written.
-    return one if element.required or element.attribute or element.text else one | st.none()
+    return single if element.required or element.attribute or element.text else single | st.none()
 
 
 def default(shape: type, element: Element) -> Any:

@@ -34,7 +34,7 @@ pytestmark = pytest.mark.ci
 
 slow = settings(max_examples=rounds(10, 50), suppress_health_check=[HealthCheck.too_slow])
 MODEL = ServiceModel(Loader().load_service_model("s3", "service-2"), "s3")
-BUILT = [
+IMPLEMENTED = [
     row.name
     for row in ROWS
     if row.handler not in (None, UNCONFIGURED.get(row.name)) and row.name in MODEL.operation_names
@@ -49,9 +49,9 @@ SHAPED = sorted(set(REPLIES) - {LOCATION})
 
 def request_shape(operation: str) -> StructureShape | None:
     """The structure that is the XML body of a request."""
-    given = MODEL.operation_model(operation).input_shape
-    payload = given and given.serialization.get("payload")
-    shape = given.members[payload] if payload else None
+    input_shape = MODEL.operation_model(operation).input_shape
+    payload = input_shape and input_shape.serialization.get("payload")
+    shape = input_shape.members[payload] if payload else None
     return shape if isinstance(shape, StructureShape) else None
 
 
@@ -87,8 +87,8 @@ def text(*, carriage_return: bool) -> st.SearchStrategy[str]:
 
     The SDK sends these unescaped, so that parsers read line feeds.
     """
-    unsaid = {*map(chr, range(32)), "\ufffe", "\uffff"} - {"\t", "\n", "\r" if carriage_return else ""}
-    return st.text(st.characters(exclude_categories=["Cs"], exclude_characters=unsaid), max_size=8)
+    excluded = {*map(chr, range(32)), "\ufffe", "\uffff"} - {"\t", "\n", "\r" if carriage_return else ""}
+    return st.text(st.characters(exclude_categories=["Cs"], exclude_characters=excluded), max_size=8)
 
 
 TIMES = st.integers(0, 4_000_000_000_000)
@@ -99,13 +99,13 @@ def pairs(ours: type, model: StructureShape, *, reply: bool) -> st.SearchStrateg
     """A shape with values, and an equal dictionary of the SDK."""
     known = {element.name: element for element in elements(ours)}
     choices: dict[str, st.SearchStrategy[tuple[str, Any, Any]]] = {}
-    must: set[str] = set()
+    required: set[str] = set()
     for member_name, member in body_members(model).items():
         element = known[element_name(member_name, member).removeprefix("xsi:")]
         value = member_pairs(element, member, reply=reply)
         choices[member_name] = value.map(functools.partial(_named, element.field))
         if element.required or element.attribute:
-            must.add(member_name)
+            required.add(member_name)
 
     def build(chosen: dict[str, tuple[str, Any, Any]]) -> tuple[Any, dict[str, Any]]:
         return (
@@ -114,8 +114,8 @@ def pairs(ours: type, model: StructureShape, *, reply: bool) -> st.SearchStrateg
         )
 
     return st.fixed_dictionaries(
-        {name: choices[name] for name in choices if name in must},
-        optional={name: choices[name] for name in choices if name not in must},
+        {name: choices[name] for name in choices if name in required},
+        optional={name: choices[name] for name in choices if name not in required},
     ).map(build)
 
 
@@ -126,8 +126,10 @@ def _named(field: str, pair: tuple[Any, Any]) -> tuple[str, Any, Any]:
 def member_pairs(element: Element, member: Shape, *, reply: bool) -> st.SearchStrategy[tuple[Any, Any]]:
     if isinstance(member, ListShape):
         # The SDK returns no list for an empty flattened list.
-        few = 1 if element.wrapped is None else 0
-        inner = st.lists(scalar_pairs(element.kind, member.member, reply=reply), min_size=few, max_size=3)
+        min_size = 1 if element.wrapped is None else 0
+        inner = st.lists(
+            scalar_pairs(element.kind, member.member, reply=reply), min_size=min_size, max_size=3
+        )
         return inner.map(lambda items: (tuple(ours for ours, _ in items), [sdk for _, sdk in items]))
     return scalar_pairs(element.kind, member, reply=reply)
 
@@ -162,16 +164,16 @@ def request_time(milliseconds: int, form: str) -> tuple[str, datetime.datetime]:
     """A time as the SDK sends it, in the format of the model."""
     seconds = milliseconds // 1000
     when = moment(seconds)
-    said = {"iso8601": when.strftime("%Y-%m-%dT%H:%M:%SZ"), "rfc822": http_date(seconds * 1000)}
-    return said[form], when
+    by_format = {"iso8601": when.strftime("%Y-%m-%dT%H:%M:%SZ"), "rfc822": http_date(seconds * 1000)}
+    return by_format[form], when
 
 
 # --- all operations ---------------------------------------------------------------------------------
 
 
-def test_every_built_operation_with_a_document_has_a_shape():
-    assert set(REQUESTS) == {name for name in BUILT if request_shape(name)}
-    assert set(REPLIES) == {name for name in BUILT if reply_shape(name)}
+def test_every_implemented_operation_with_a_document_has_a_shape():
+    assert set(REQUESTS) == {name for name in IMPLEMENTED if request_shape(name)}
+    assert set(REPLIES) == {name for name in IMPLEMENTED if reply_shape(name)}
 
 
 def test_shapes_are_generated_from_the_model():
@@ -195,7 +197,8 @@ def test_shapes_have_each_element_of_the_model():
     """If this fails, run ``make schemas``."""
     documents = [(ours, request_shape(name)) for name, ours in REQUESTS.items()]
     documents += [(REPLIES[name], reply_shape(name)) for name in SHAPED]
-    assert {name for ours, model in documents for name in missing_elements(ours, model)} == set()
+    missing = {name for ours, model in documents for name in missing_elements(ours, model)}
+    assert missing == set()
 
 
 def names_in(shape: Shape) -> Iterator[str]:
@@ -204,7 +207,8 @@ def names_in(shape: Shape) -> Iterator[str]:
         yield from names_in(shape.member)
     elif isinstance(shape, StructureShape):
         for member_name, member in body_members(shape).items():
-            yield (name := f"{shape.name}.{member_name}")
+            name = f"{shape.name}.{member_name}"
+            yield name
             if name not in REFUSED and name not in IGNORED:
                 yield from names_in(member)
     else:
@@ -244,9 +248,9 @@ def parsed(operation: str, body: bytes) -> dict[str, Any]:
     """Parse a body with the SDK."""
     parser = create_parser("rest-xml")
     response = {"status_code": 200, "headers": {}, "body": body, "context": {"operation_name": operation}}
-    found: dict[str, Any] = parser.parse(response, MODEL.operation_model(operation).output_shape)
-    del found["ResponseMetadata"]
-    return found
+    result: dict[str, Any] = parser.parse(response, MODEL.operation_model(operation).output_shape)
+    del result["ResponseMetadata"]
+    return result
 
 
 @pytest.mark.full
@@ -257,7 +261,9 @@ def test_reply_is_read_by_the_sdk(operation: str, data: st.DataObject):
     model = reply_shape(operation)
     assert model is not None
     ours, expected = data.draw(pairs(REPLIES[operation], model, reply=True))
+
     body = xml.write(ours)
+
     assert ElementTree.fromstring(body).tag == f"{{{NAMESPACE}}}{REPLIES[operation].__name__}"
     output = MODEL.operation_model(operation).output_shape
     payload = output.serialization.get("payload") if output else None
@@ -275,9 +281,9 @@ def serialized(operation: str, document: dict[str, Any]) -> bytes:
         name: "name" for name in shape.required_members if name in ("Bucket", "Key")
     }
     parameters[shape.serialization["payload"]] = document
-    request = create_serializer("rest-xml", include_validation=False).serialize_to_request(
-        {"UploadId": "upload", **parameters} if "UploadId" in shape.members else parameters, model
-    )
+    if "UploadId" in shape.members:
+        parameters["UploadId"] = "upload"
+    request = create_serializer("rest-xml", include_validation=False).serialize_to_request(parameters, model)
     body = request["body"]
     return body if isinstance(body, bytes) else body.encode()
 
