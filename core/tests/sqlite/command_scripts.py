@@ -12,12 +12,44 @@ from bleepstore.metadata import (
     rehearsal_commands,
     replication_commands,
 )
-from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
-from bleepstore.metadata.commands import Command
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    AddOverhead,
+    AdoptObject,
+    Barrier,
+    Command,
+    CommitObject,
+    CommitPart,
+    CompleteUpload,
+    Content,
+    CopyObject,
+    CopyPart,
+    CountUsage,
+    CreateBucket,
+    CreateUpload,
+    DeleteBucket,
+    DeleteObject,
+    FollowEvents,
+    ForgetGarbage,
+    KeepAccount,
+    LockVersion,
+    MoveCursor,
+    PutBucketDocument,
+    PutDataKey,
+    PutIamDocuments,
+    PutObjectDocument,
+    RekeyVersion,
+    Release,
+    Reserve,
+    RestoreVersion,
+    SetDialect,
+    SetQuota,
+    Source,
+)
 from bleepstore.metadata.event_commands import DropEvents
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
@@ -32,11 +64,11 @@ def data_key(id: str, generation: int, wrapped: bytes) -> DataKey:
 
 def script_of_file_rename() -> list[Command]:
     common: dict[str, Any] = {"id": "0", "at": 1}
-    old, new = (c.Content(size=1, blob=f"b/{key}", token=key) for key in ("old", "new"))
+    old, new = (Content(size=1, blob=f"b/{key}", token=key) for key in ("old", "new"))
     file: dict[str, Any] = {"owner": "o", "attributes": Attributes(), "etag": "e", "modified": 1}
     rename = RenameObject(**common, bucket=1, key="new", source="old", seq=2, token=b"t")
     return [
-        c.CreateBucket(**common, name="b", owner="o", region="r"),
+        CreateBucket(**common, name="b", owner="o", region="r"),
         AdoptFile(**common, **file, bucket=1, key="old", seq=0, content=old),
         ReserveRename(**common, reservation="r", holder="h", fingerprint="f", command=rename),
         CommitRename(**common, reservation="r", command=rename, content=new),
@@ -59,20 +91,20 @@ def script_of_rehearsal() -> list[Command]:
     return [
         rehearsal_commands.MarkForTests(**common),
         RecordServedBucket(**common, record='{"url": "s3://b", "as_bucket": "b"}'),
-        c.CreateBucket(**common, name="b", owner="o", region="r"),
-        c.CreateBucket(id="0", at=10, name="aged", owner="o", region="r"),
+        CreateBucket(**common, name="b", owner="o", region="r"),
+        CreateBucket(id="0", at=10, name="aged", owner="o", region="r"),
         rehearsal_commands.AgeBucket(**common, bucket=2, milliseconds=1),
-        c.CommitObject(
+        CommitObject(
             **common,
             bucket=1,
             key="k",
             etag="e",
-            content=c.Content(size=0),
+            content=Content(size=0),
             properties=ObjectProperties(owner="o"),
         ),
         StartRestore(**common, bucket=1, key="k", seq=4, duration=1, days=1),
         SettleRestores(id="0", at=2, bucket=1),
-        c.SetDialect(**common, name="d", refused_key_prefix="/"),
+        SetDialect(**common, name="d", refused_key_prefix="/"),
     ]
 
 
@@ -103,63 +135,61 @@ def script_of_everything() -> list[Command]:
 
     properties = ObjectProperties(owner="o")
     made = {"bucket": 1, "properties": properties}
-    source = c.Source(bucket=1, key="k", version=None, seq=4, etag="e")
+    source = Source(bucket=1, key="k", version=None, seq=4, etag="e")
     part = {"bucket": 1, "key": "m", "upload": "u"}
-    content = c.Content(size=5, blob="blob", data=b"bytes")
+    content = Content(size=5, blob="blob", data=b"bytes")
     return [
-        c.CreateBucket(**common(), name="b", owner="o", region="r"),
-        c.FollowEvents(**common(), sinks=("s",)),
-        c.SetQuota(**common(), bucket=1, max_bytes=100_000),
-        c.CommitObject(**common(), **made, key="k", etag="e", content=content),
-        c.CopyObject(**common(), **made, key="copy", etag="e", source=source),
-        c.PutObjectDocument(**common(), bucket=1, key="k", version=None, name="acl", body=b"a"),
-        c.PutBucketDocument(**common(), bucket=1, name="tagging", body=b"t"),
-        c.CreateUpload(**common(), **part, properties=properties, initiator="i"),
-        c.CommitPart(**common(), **part, number=2, content=c.Content(size=1, blob="p"), etag="e"),
-        c.CopyPart(**common(), **part, number=5, source=source, start=0, length=2, etag="e"),
-        c.CompleteUpload(
+        CreateBucket(**common(), name="b", owner="o", region="r"),
+        FollowEvents(**common(), sinks=("s",)),
+        SetQuota(**common(), bucket=1, max_bytes=100_000),
+        CommitObject(**common(), **made, key="k", etag="e", content=content),
+        CopyObject(**common(), **made, key="copy", etag="e", source=source),
+        PutObjectDocument(**common(), bucket=1, key="k", version=None, name="acl", body=b"a"),
+        PutBucketDocument(**common(), bucket=1, name="tagging", body=b"t"),
+        CreateUpload(**common(), **part, properties=properties, initiator="i"),
+        CommitPart(**common(), **part, number=2, content=Content(size=1, blob="p"), etag="e"),
+        CopyPart(**common(), **part, number=5, source=source, start=0, length=2, etag="e"),
+        CompleteUpload(
             **common(), **part, generation=2, parts=((2, 2), (5, 5)), size=3, etag="e", checksum=None
         ),
-        c.AbortUpload(**common(), **part),
-        c.Reserve(
+        AbortUpload(**common(), **part),
+        Reserve(
             **common(),
             reservation="r",
             holder="h",
             fingerprint="f",
-            command=c.CommitObject(**common(), **made, key="k", etag="e", content=c.Content(size=1)),
+            command=CommitObject(**common(), **made, key="k", etag="e", content=Content(size=1)),
         ),
-        c.Release(**common(), bucket=1, key="k", reservation="r"),
-        c.AdoptObject(
+        Release(**common(), bucket=1, key="k", reservation="r"),
+        AdoptObject(
             **common(),
             bucket=1,
             key="adopted",
             owner="o",
             attributes=Attributes(),
             seq=0,
-            content=c.Content(size=1, blob="b/adopted", token="t"),
+            content=Content(size=1, blob="b/adopted", token="t"),
             etag="e",
             modified=1,
         ),
-        *(c.DeleteObject(**common(), bucket=1, key=key) for key in ("k", "copy", "m", "adopted")),
-        c.ForgetGarbage(**common(), blobs=("blob", "p")),
-        c.MoveCursor(**common(), sink="s", seq=9),
-        c.KeepAccount(**common(), account="o"),
-        c.CountUsage(**common(), bucket=1),
-        c.AddOverhead(**common(), bucket=1, since=3, bytes=1),
-        c.PutIamDocuments(
+        *(DeleteObject(**common(), bucket=1, key=key) for key in ("k", "copy", "m", "adopted")),
+        ForgetGarbage(**common(), blobs=("blob", "p")),
+        MoveCursor(**common(), sink="s", seq=9),
+        KeepAccount(**common(), account="o"),
+        CountUsage(**common(), bucket=1),
+        AddOverhead(**common(), bucket=1, since=3, bytes=1),
+        PutIamDocuments(
             **common(), documents={"user/alice": b"{}", "user/bob": None}, unchanged={"user/bob": 0}
         ),
-        c.Barrier(**common()),
-        c.DeleteBucket(**common(), bucket=1),
-        c.CreateBucket(**common(), name="locked", owner="o", region="r"),
-        c.CommitObject(
-            **common(), **{**made, "bucket": LOCKED}, key="k", etag="e", content=c.Content(size=0)
-        ),
-        c.PutBucketDocument(**common(), bucket=LOCKED, name="versioning", body=b"Enabled"),
-        c.PutBucketDocument(**common(), bucket=LOCKED, name="object-lock", body=b""),
-        c.LockVersion(**common(), bucket=LOCKED, key="k", version=None, seq=LOCKED + 1, hold=False),
-        c.PutDataKey(**common(), key=data_key("key", 1, b"wrapped")),
-        c.RekeyVersion(
+        Barrier(**common()),
+        DeleteBucket(**common(), bucket=1),
+        CreateBucket(**common(), name="locked", owner="o", region="r"),
+        CommitObject(**common(), **{**made, "bucket": LOCKED}, key="k", etag="e", content=Content(size=0)),
+        PutBucketDocument(**common(), bucket=LOCKED, name="versioning", body=b"Enabled"),
+        PutBucketDocument(**common(), bucket=LOCKED, name="object-lock", body=b""),
+        LockVersion(**common(), bucket=LOCKED, key="k", version=None, seq=LOCKED + 1, hold=False),
+        PutDataKey(**common(), key=data_key("key", 1, b"wrapped")),
+        RekeyVersion(
             **common(),
             bucket=LOCKED,
             key="k",
@@ -168,20 +198,20 @@ def script_of_everything() -> list[Command]:
             encryption=Encryption("AES256", 1, "key"),
             blobs=(),
         ),
-        c.RestoreVersion(id="beef", at=90, bucket=LOCKED, key="k", seq=LOCKED + 1, latest=LOCKED + 1),
+        RestoreVersion(id="beef", at=90, bucket=LOCKED, key="k", seq=LOCKED + 1, latest=LOCKED + 1),
         RenameObject(id="cafe", at=91, bucket=LOCKED, key="new", source="k", seq=LOCKED + 7, token=b"t"),
-        c.DeleteObject(**common(), bucket=LOCKED, key="new", version=version_id(LOCKED + 8, "cafe")),
-        c.DeleteObject(**common(), bucket=LOCKED, key="k", version=version_id(LOCKED + 9, "cafe")),
+        DeleteObject(**common(), bucket=LOCKED, key="new", version=version_id(LOCKED + 8, "cafe")),
+        DeleteObject(**common(), bucket=LOCKED, key="k", version=version_id(LOCKED + 9, "cafe")),
         *script_of_annotations(common),
         *(
-            c.DeleteObject(**common(), bucket=LOCKED, key="k", version=version)
+            DeleteObject(**common(), bucket=LOCKED, key="k", version=version)
             for version in ("null", version_id(LOCKED + 7, "beef"))
         ),
         object_annotations.PurgeAnnotations(**common()),
         *script_of_replication(common),
         WatchBucket(**common(), bucket=LOCKED, watcher="w", until=1 << 60),
         ExpireWatches(**common()),
-        c.DeleteBucket(**common(), bucket=LOCKED),
+        DeleteBucket(**common(), bucket=LOCKED),
         DropEvents(**common(), seqs=(10, 12)),
         RecordWriteTimes(**common()),
         MendInline(**common(), blobs={"unused": b"bytes"}),
@@ -211,7 +241,7 @@ def script_of_replication(common: Any) -> list[Command]:
     )
     target: dict[str, Any] = {"bucket": LOCKED, "target": "far"}
     return [
-        c.PutBucketDocument(**common(), bucket=LOCKED, name="replication", body=rules),
+        PutBucketDocument(**common(), bucket=LOCKED, name="replication", body=rules),
         replication_commands.WalkExisting(**common(), **target, keys=1),
         replication_commands.QueueVersions(**common(), **target, versions=(("k", 1, 1),)),
         replication_commands.RecordAttempt(**common(), **target, key="k", seq=1, changed=1),

@@ -8,9 +8,35 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from bleepstore.metadata import Attributes, Encryption, ObjectProperties
-from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    AdoptObject,
+    Command,
+    CommitObject,
+    CommitPart,
+    CompleteUpload,
+    Condition,
+    Content,
+    CopyObject,
+    CopyPart,
+    CountUsage,
+    CreateBucket,
+    CreateUpload,
+    DeleteBucket,
+    DeleteObject,
+    ForgetGarbage,
+    LockVersion,
+    PutBucketDocument,
+    PutObjectDocument,
+    RekeyVersion,
+    Release,
+    Reserve,
+    RestoreVersion,
+    SetQuota,
+    Source,
+)
 from bleepstore.metadata.object_annotations import (
     Annotation,
     DeleteAnnotation,
@@ -68,14 +94,14 @@ class Commands:
         self.number += 1
         return {"id": f"{self.number:032x}", "at": START + 1000 * self.number}
 
-    def prelude(self) -> list[c.Command]:
+    def prelude(self) -> list[Command]:
         creations = (
-            c.CreateBucket(**self.stamp(), name=name, owner=OWNER, region="r", documents=documents)
+            CreateBucket(**self.stamp(), name=name, owner=OWNER, region="r", documents=documents)
             for name, documents in SOURCES.items()
         )
         return [MarkForTests(**self.stamp()), *creations]
 
-    def next(self) -> c.Command:
+    def next(self) -> Command:
         (kind,) = self.chance.choices(list(MAKERS), [weight for weight, _ in MAKERS.values()])
         return MAKERS[kind][1](self)
 
@@ -116,12 +142,12 @@ class Commands:
         version = self.version(place["bucket"], latest=latest)
         return {**place, "key": version.key.decode()}, version
 
-    def source(self, bucket: int | None = None) -> tuple[c.Source, Version]:
+    def source(self, bucket: int | None = None) -> tuple[Source, Version]:
         version = self.version(bucket := bucket or self.bucket())
         key = version.key.decode()
         seq = version.seq
         etag = version.etag
-        return c.Source(bucket=bucket, key=key, version=version.version, seq=seq, etag=etag), version
+        return Source(bucket=bucket, key=key, version=version.version, seq=seq, etag=etag), version
 
     def upload(self) -> tuple[dict[str, Any], int, int]:
         """The first fields of a command for an upload, its generation, and its list."""
@@ -129,12 +155,12 @@ class Commands:
         bucket, key, upload, *more = self.any_of(f"{query} ORDER BY id DESC LIMIT 2") or (1, b"k", "", 0, 0)
         return {**self.stamp(), "bucket": bucket, "key": key.decode(), "upload": upload}, *more
 
-    def content(self) -> c.Content:
+    def content(self) -> Content:
         blob = f"blob-{self.number}"
         size = self.chance.randint(1, 9)
-        stored = c.Content(size=size, blob=blob)
-        inline = c.Content(size=size, blob=blob, data=bytes(size))
-        return self.chance.choice((stored, stored, inline, c.Content(size=0)))
+        stored = Content(size=size, blob=blob)
+        inline = Content(size=size, blob=blob, data=bytes(size))
+        return self.chance.choice((stored, stored, inline, Content(size=0)))
 
     def properties(self, encryption: Encryption | None = None) -> ObjectProperties:
         return ObjectProperties(
@@ -161,14 +187,14 @@ class Commands:
         return {**self.stamp(), "bucket": bucket, "key": key.decode(), "seq": seq}, *more
 
 
-MAKERS: dict[type[c.Command], tuple[float, Callable[[Commands], c.Command]]] = {}
+MAKERS: dict[type[Command], tuple[float, Callable[[Commands], Command]]] = {}
 """The weight of each kind of command, and the function that makes one."""
 
 
 Fields = Callable[[Commands], dict[str, Any]]
 
 
-def makes(kind: type[c.Command], weight: float) -> Callable[[Fields], Fields]:
+def makes(kind: type[Command], weight: float) -> Callable[[Fields], Fields]:
     """Register a function that returns the fields of a command."""
 
     def register(fields: Fields) -> Fields:
@@ -202,15 +228,15 @@ def _drop_rows(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), "target": target, "rows": new.chance.choice((1, 3, 100))}
 
 
-@makes(c.CommitObject, 12)
+@makes(CommitObject, 12)
 def _commit_object(new: Commands) -> dict[str, Any]:
     place = new.place()
-    condition = c.Condition(if_none_match=new.often(0.1))
+    condition = Condition(if_none_match=new.often(0.1))
     made = {"content": new.content(), "etag": f"e{new.number}", "properties": new.properties()}
     return {**place, **made, "condition": condition, "replica": new.replica(place["at"] - 5000)}
 
 
-@makes(c.CopyObject, 4)
+@makes(CopyObject, 4)
 def _copy_object(new: Commands) -> dict[str, Any]:
     place = new.place()
     (source, version) = new.source()
@@ -218,7 +244,7 @@ def _copy_object(new: Commands) -> dict[str, Any]:
     return {**place, **made, "annotations_of": source if new.often(0.7) else None}
 
 
-@makes(c.RestoreVersion, 4)
+@makes(RestoreVersion, 4)
 def _restore_version(new: Commands) -> dict[str, Any]:
     place = new.place()
     snapshot = new.snapshot(place["bucket"], 0.7)
@@ -236,7 +262,7 @@ def _rename_object(new: Commands) -> dict[str, Any]:
     return {**place, **source, "key": new.chance.choice(KEYS)}
 
 
-@makes(c.DeleteObject, 5)
+@makes(DeleteObject, 5)
 def _delete_object(new: Commands) -> dict[str, Any]:
     place, version = new.existing()
     if new.often(0.5):
@@ -244,14 +270,14 @@ def _delete_object(new: Commands) -> dict[str, Any]:
     return {**place, "replica": new.replica(place["at"]), "kept_in": new.snapshot(place["bucket"], 0.3)}
 
 
-@makes(c.PutObjectDocument, 3)
+@makes(PutObjectDocument, 3)
 def _put_object_document(new: Commands) -> dict[str, Any]:
     place, version = new.existing()
     name, body = new.chance.choice((("acl", ACL), ("tags", b"n=%d" % new.number), ("class", b"GLACIER")))
     return {**place, "version": version.version, "name": name, "body": body}
 
 
-@makes(c.LockVersion, 2)
+@makes(LockVersion, 2)
 def _lock_version(new: Commands) -> dict[str, Any]:
     place, version = new.existing()
     return {**place, "version": version.version, "seq": version.seq, "hold": False}
@@ -276,7 +302,7 @@ def _rekey_annotation(new: Commands) -> dict[str, Any]:
     return {**place, "annotation": value, "data": bytes(size), "replaces": blob}
 
 
-@makes(c.RekeyVersion, 3)
+@makes(RekeyVersion, 3)
 def _rekey_version(new: Commands) -> dict[str, Any]:
     place, version = new.existing()
     sizes = (version.size,) if version.size < 2 or new.often(0.6) else (1, version.size - 1)
@@ -290,17 +316,17 @@ def _rekey_version(new: Commands) -> dict[str, Any]:
     }
 
 
-@makes(c.CreateUpload, 4)
+@makes(CreateUpload, 4)
 def _create_upload(new: Commands) -> dict[str, Any]:
     return {**new.place(), "upload": f"u{new.number:05}", "properties": new.properties(), "initiator": "i"}
 
 
-@makes(c.CommitPart, 7)
+@makes(CommitPart, 7)
 def _commit_part(new: Commands) -> dict[str, Any]:
     return {**new.upload()[0], "number": new.chance.randint(1, 4), "content": new.content(), "etag": "p"}
 
 
-@makes(c.CopyPart, 4)
+@makes(CopyPart, 4)
 def _copy_part(new: Commands) -> dict[str, Any]:
     source, version = new.source()
     start = new.chance.randint(0, version.size // 2)
@@ -308,7 +334,7 @@ def _copy_part(new: Commands) -> dict[str, Any]:
     return {**new.upload()[0], **span, "number": new.chance.randint(1, 4), "etag": "p"}
 
 
-@makes(c.CompleteUpload, 4)
+@makes(CompleteUpload, 4)
 def _complete_upload(new: Commands) -> dict[str, Any]:
     place, generation, segments = new.upload()
     parts = new.db.execute("SELECT number, size FROM parts WHERE list = ?", (segments,)).fetchall()
@@ -317,19 +343,19 @@ def _complete_upload(new: Commands) -> dict[str, Any]:
     return {**place, "generation": generation, "parts": runs, "size": size, "etag": "all", "checksum": None}
 
 
-@makes(c.AbortUpload, 1)
+@makes(AbortUpload, 1)
 def _abort_upload(new: Commands) -> dict[str, Any]:
     return new.upload()[0]
 
 
-@makes(c.Reserve, 1)
+@makes(Reserve, 1)
 def _reserve(new: Commands) -> dict[str, Any]:
     """Only gateways have intents, and they have no forks."""
-    deletion = c.DeleteObject(**new.place() | {"bucket": 1})
+    deletion = DeleteObject(**new.place() | {"bucket": 1})
     return {**new.stamp(), "reservation": "r", "holder": "h", "fingerprint": "", "command": deletion}
 
 
-@makes(c.Release, 1)
+@makes(Release, 1)
 def _release(new: Commands) -> dict[str, Any]:
     bucket, key = new.any_of("SELECT bucket_id, key FROM intents") or (1, b"k")
     return {**new.stamp(), "bucket": bucket, "key": key.decode(), "reservation": "r"}
@@ -348,16 +374,16 @@ def _reserve_rename(new: Commands) -> dict[str, Any]:
 @makes(CommitRename, 1)
 def _commit_rename(new: Commands) -> dict[str, Any]:
     """Only served folders rename files, and they have no snapshots. So it is refused during a copy."""
-    fields = {**_file_rename(new), "content": c.Content(size=3, blob=f"blob-{new.number}")}
+    fields = {**_file_rename(new), "content": Content(size=3, blob=f"blob-{new.number}")}
     is_copied = new.db.execute("SELECT 1 FROM bucket_copies WHERE source = 1").fetchone()
     return {**fields, "reservation": "other"} if is_copied else fields
 
 
 @makes(AdoptFile, 1)
-@makes(c.AdoptObject, 2)
+@makes(AdoptObject, 2)
 def _adopt_object(new: Commands) -> dict[str, Any]:
     place, version = new.existing(latest=True)
-    content = new.chance.choice((None, c.Content(size=3, blob=f"blob-{new.number}")))
+    content = new.chance.choice((None, Content(size=3, blob=f"blob-{new.number}")))
     found = {"content": content, "etag": "e", "modified": place["at"], "attributes": Attributes()}
     return {**place, **found, "seq": version.seq, "owner": OWNER}
 
@@ -384,19 +410,19 @@ def _age_bucket(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), "bucket": new.bucket(), "milliseconds": 1}
 
 
-@makes(c.PutBucketDocument, 1.5)
+@makes(PutBucketDocument, 1.5)
 def _put_bucket_document(new: Commands) -> dict[str, Any]:
     """The first bucket never gets versioning."""
     body = new.chance.choice((b"Enabled", b"Suspended"))
     return {**new.stamp(), "bucket": max(new.bucket(), 2), "name": "versioning", "body": body}
 
 
-@makes(c.DeleteBucket, 0.5)
+@makes(DeleteBucket, 0.5)
 def _delete_bucket(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), "bucket": max(new.bucket(), len(SOURCES) + 1)}
 
 
-@makes(c.SetQuota, 1.5)
+@makes(SetQuota, 1.5)
 def _set_quota(new: Commands) -> dict[str, Any]:
     (versions,) = new.any_of("SELECT (SELECT count(*) FROM current) + (SELECT count(*) FROM history)")
     quota = {
@@ -406,11 +432,11 @@ def _set_quota(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), **quota, **({"owner": OWNER} if new.often(0.8) else {"bucket": new.bucket()})}
 
 
-@makes(c.CountUsage, 0.5)
+@makes(CountUsage, 0.5)
 def _count_usage(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), "bucket": new.bucket()}
 
 
-@makes(c.ForgetGarbage, 1)
+@makes(ForgetGarbage, 1)
 def _forget_garbage(new: Commands) -> dict[str, Any]:
     return {**new.stamp(), "blobs": tuple(blob for (blob,) in new.db.execute("SELECT blob FROM garbage"))}

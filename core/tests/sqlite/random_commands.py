@@ -11,8 +11,31 @@ from bleepstore.metadata import (
     ObjectProperties,
     Refused,
 )
-from bleepstore.metadata import commands as c
-from bleepstore.metadata.commands import Command
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    Command,
+    CommitObject,
+    CommitPart,
+    CompleteUpload,
+    Condition,
+    Content,
+    CopyObject,
+    CopyPart,
+    CountUsage,
+    CreateBucket,
+    CreateUpload,
+    DeleteBucket,
+    DeleteObject,
+    FollowEvents,
+    ForgetGarbage,
+    MoveCursor,
+    PutBucketDocument,
+    PutDataKey,
+    PutObjectDocument,
+    RekeyVersion,
+    SetQuota,
+    Source,
+)
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.rows import load_attributes
 from hypothesis import strategies as st
@@ -59,7 +82,7 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
     common = {"id": f"{step:032x}", "at": 1000 * step}
     buckets = [bucket for (bucket,) in db.execute("SELECT id FROM buckets ORDER BY id")] or [0]
     spot = {"bucket": buckets[other % len(buckets)], "key": KEYS[intent.key]}
-    conditions = [c.Condition()] * 5 + [c.Condition(if_none_match=True), c.Condition(if_match=("e", "f"))]
+    conditions = [Condition()] * 5 + [Condition(if_none_match=True), Condition(if_match=("e", "f"))]
     made = {
         "etag": "ef"[one % 2],
         "properties": ObjectProperties(
@@ -68,14 +91,14 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
         "condition": conditions[other % len(conditions)],
     }
     blob = f"blob-{step}"
-    content = (c.Content(size=0), c.Content(size=5, blob=blob), c.Content(size=5, blob=blob, data=b"bytes"))
+    content = (Content(size=0), Content(size=5, blob=blob), Content(size=5, blob=blob, data=b"bytes"))
     rows = db.execute(
         "SELECT bucket_id, key, seq, etag, size, NULL FROM current "
         "UNION ALL SELECT bucket_id, key, seq, etag, size, coalesce(version, 'null') FROM history "
         "ORDER BY seq"
     ).fetchall()
     bucket, key, seq, etag, size, version = rows[other % len(rows)] if rows else (1, b"k", 1, "e", 5, None)
-    source = c.Source(bucket=bucket, key=key.decode(), version=version, seq=seq - stale, etag=etag)
+    source = Source(bucket=bucket, key=key.decode(), version=version, seq=seq - stale, etag=etag)
     uploads = db.execute(
         "SELECT bucket_id, key, id, generation, segments FROM uploads ORDER BY completed IS NULL DESC, id"
     ).fetchall()
@@ -83,20 +106,20 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
     upload = {"bucket": found[0], "key": found[1].decode(), "upload": found[2]}
     match kind:
         case 0:
-            return c.CreateBucket(**common, name=f"bucket-{one % 3}", owner="o", region="r")
+            return CreateBucket(**common, name=f"bucket-{one % 3}", owner="o", region="r")
         case 1:
-            return c.DeleteBucket(**common, bucket=spot["bucket"])
+            return DeleteBucket(**common, bucket=spot["bucket"])
         case 2 | 3 | 4:
-            return c.CommitObject(**common, **spot, **made, content=content[one % 3])
+            return CommitObject(**common, **spot, **made, content=content[one % 3])
         case 5 | 6:
             attributes = Attributes(encryption=encryption_of(db, seq))
             if attributes.encryption is not None and one:
                 made["properties"] = ObjectProperties(owner="o", attributes=attributes)
-            return c.CopyObject(**common, **spot, **made, source=source)
+            return CopyObject(**common, **spot, **made, source=source)
         case 7:
-            return c.DeleteObject(**common, **spot, condition=made["condition"])
+            return DeleteObject(**common, **spot, condition=made["condition"])
         case 8:
-            return c.CreateUpload(
+            return CreateUpload(
                 **common,
                 **spot,
                 upload=f"u{step:03}",
@@ -104,17 +127,17 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
                 initiator="i",
             )
         case 9 | 10:
-            return c.CommitPart(**common, **upload, number=one + 1, content=content[other % 3], etag="p")
+            return CommitPart(**common, **upload, number=one + 1, content=content[other % 3], etag="p")
         case 11 | 12:
             start = min(one, size)
             length = min(other, max(size - one, 0))
-            return c.CopyPart(
+            return CopyPart(
                 **common, **upload, number=one + 1, source=source, start=start, length=length, etag="p"
             )
         case 13:
             parts = db.execute("SELECT number, size FROM parts WHERE list = ?", (found[4],)).fetchall()
             kept = [part for part in parts if part[0] != one] or parts
-            return c.CompleteUpload(
+            return CompleteUpload(
                 **common,
                 **upload,
                 generation=found[3] - stale,
@@ -125,26 +148,26 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
                 condition=made["condition"],
             )
         case 14:
-            return c.AbortUpload(**common, **upload)
+            return AbortUpload(**common, **upload)
         case 15:
             garbage = [blob for (blob,) in db.execute("SELECT blob FROM garbage ORDER BY seq, blob")]
-            return c.ForgetGarbage(**common, blobs=(*garbage[: one + 1], "stranger", f"blob-{other}"))
+            return ForgetGarbage(**common, blobs=(*garbage[: one + 1], "stranger", f"blob-{other}"))
         case 16:
             return (
-                c.SetQuota(**common, bucket=spot["bucket"], max_bytes=2500 * one, max_objects=other),
-                c.SetQuota(**common, owner="o", max_bytes=5000 * one),
-                c.SetQuota(**common, owner="o"),
-                c.CountUsage(**common, bucket=spot["bucket"]),
+                SetQuota(**common, bucket=spot["bucket"], max_bytes=2500 * one, max_objects=other),
+                SetQuota(**common, owner="o", max_bytes=5000 * one),
+                SetQuota(**common, owner="o"),
+                CountUsage(**common, bucket=spot["bucket"]),
             )[one % 4]
         case 17 | 18:
             named = {"bucket": bucket, "key": key.decode(), "version": version or "null"}
-            return c.DeleteObject(**common, **named, match={"seq": seq} if one % 2 else {})
+            return DeleteObject(**common, **named, match={"seq": seq} if one % 2 else {})
         case 19:
             status = b"Suspended" if one % 3 == 0 else b"Enabled"
-            return c.PutBucketDocument(**common, bucket=spot["bucket"], name="versioning", body=status)
+            return PutBucketDocument(**common, bucket=spot["bucket"], name="versioning", body=status)
         case 21 | 22:
             sizes = (size,) if one % 2 or size < 2 else (1, size - 1)
-            return c.RekeyVersion(
+            return RekeyVersion(
                 **common,
                 bucket=bucket,
                 key=key.decode(),
@@ -155,21 +178,19 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
                 data=bytes(size + 16) if size and one == 1 else None,
             )
         case 23:
-            return c.PutDataKey(**common, key=data_key(f"key-{one}", other % 3, bytes(step)))
+            return PutDataKey(**common, key=data_key(f"key-{one}", other % 3, bytes(step)))
         case _:
             return (
-                c.FollowEvents(**common, sinks=("s",)),
-                c.FollowEvents(**common, sinks=("t", "s")),
-                c.FollowEvents(**common, sinks=()),
-                c.MoveCursor(**common, sink="s", seq=step),
-                c.PutBucketDocument(**common, bucket=spot["bucket"], name="tagging", body=b"x"),
-                c.PutBucketDocument(**common, bucket=spot["bucket"], name="acl", body=None),
-                c.PutObjectDocument(
+                FollowEvents(**common, sinks=("s",)),
+                FollowEvents(**common, sinks=("t", "s")),
+                FollowEvents(**common, sinks=()),
+                MoveCursor(**common, sink="s", seq=step),
+                PutBucketDocument(**common, bucket=spot["bucket"], name="tagging", body=b"x"),
+                PutBucketDocument(**common, bucket=spot["bucket"], name="acl", body=None),
+                PutObjectDocument(
                     **common, **spot, version=None, name="tags" if other % 2 else "class", body=b"t"
                 ),
-                c.PutObjectDocument(
-                    **common, **spot, version="v" if stale else "null", name="acl", body=b"a"
-                ),
+                PutObjectDocument(**common, **spot, version="v" if stale else "null", name="acl", body=b"a"),
             )[one]
 
 

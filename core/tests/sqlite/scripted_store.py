@@ -9,8 +9,26 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from bleepstore.metadata import Encryption, ObjectProperties, Reason, Refused
-from bleepstore.metadata import commands as c
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
+from bleepstore.metadata.commands import (
+    Command,
+    CommitObject,
+    CommitPart,
+    CompleteUpload,
+    Content,
+    CopyObject,
+    CopyPart,
+    CreateBucket,
+    CreateUpload,
+    DeleteObject,
+    ForgetGarbage,
+    PutBucketDocument,
+    PutObjectDocument,
+    RekeyVersion,
+    Reserve,
+    RestoreVersion,
+    Source,
+)
 from bleepstore.metadata.object_annotations import Annotation, PurgeAnnotations, PutAnnotation
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.sqlite.apply.machine import State
@@ -49,8 +67,8 @@ class Version(NamedTuple):
         return {"bucket": self.bucket, "key": self.key, "seq": self.seq}
 
     @property
-    def source(self) -> c.Source:
-        return c.Source(**self.place, version=self.id, etag=self.etag)
+    def source(self) -> Source:
+        return Source(**self.place, version=self.id, etag=self.etag)
 
 
 class Data(NamedTuple):
@@ -90,10 +108,10 @@ class ScriptedStore:
         self._names += 1
         return f"{self._names:08x}"
 
-    def command(self, kind: type[c.Command], /, **fields: Any) -> Any:
+    def command(self, kind: type[Command], /, **fields: Any) -> Any:
         return kind(**{"id": self.new_name(), "at": NOW, **fields})
 
-    def apply(self, kind: type[c.Command], /, **fields: Any) -> Any:
+    def apply(self, kind: type[Command], /, **fields: Any) -> Any:
         result = self.state.apply(self.command(kind, **fields))
         self.state.save()
         return result
@@ -113,28 +131,28 @@ class ScriptedStore:
     # --- commands ---------------------------------------------------------------------------------------
 
     def bucket(self, name: str, **documents: bytes) -> int:
-        return self.apply(c.CreateBucket, name=name, owner=OWNER, region="r", documents=documents).id
+        return self.apply(CreateBucket, name=name, owner=OWNER, region="r", documents=documents).id
 
     def configure(self, bucket: int, name: str, body: bytes | None) -> None:
-        self.apply(c.PutBucketDocument, bucket=bucket, name=name, body=body)
+        self.apply(PutBucketDocument, bucket=bucket, name=name, body=body)
 
-    def content(self, *, inline: bool = False) -> c.Content:
+    def content(self, *, inline: bool = False) -> Content:
         blob = self.new_name()
         if inline:
-            return c.Content(size=SIZE, blob=blob, data=bytes(SIZE))
+            return Content(size=SIZE, blob=blob, data=bytes(SIZE))
         self.files.add(blob)
-        return c.Content(size=SIZE, blob=blob)
+        return Content(size=SIZE, blob=blob)
 
     def put(self, bucket: int, key: str, *, inline: bool = False, **fields: Any) -> Version:
         if "content" not in fields:
             fields["content"] = self.content(inline=inline)
         fields = {"etag": "etag", "properties": PROPERTIES, **fields}
-        self.apply(c.CommitObject, bucket=bucket, key=key, **fields)
+        self.apply(CommitObject, bucket=bucket, key=key, **fields)
         return self.latest(bucket, key)
 
     def copy(self, version: Version, bucket: int, key: str, **fields: Any) -> Version:
         fields = {"source": version.source, "annotations_of": version.source, **fields}
-        self.apply(c.CopyObject, bucket=bucket, key=key, etag=version.etag, properties=PROPERTIES, **fields)
+        self.apply(CopyObject, bucket=bucket, key=key, etag=version.etag, properties=PROPERTIES, **fields)
         return self.latest(bucket, key)
 
     def rename(self, version: Version, key: str, **fields: Any) -> Version:
@@ -144,17 +162,17 @@ class ScriptedStore:
     def restore(self, version: Version, **fields: Any) -> Version:
         if "latest" not in fields:
             fields["latest"] = self.latest(version.bucket, version.key).seq
-        self.apply(c.RestoreVersion, **version.place, **fields)
+        self.apply(RestoreVersion, **version.place, **fields)
         return self.latest(version.bucket, version.key)
 
     def delete(self, bucket: int, key: str, **fields: Any) -> Any:
-        return self.apply(c.DeleteObject, bucket=bucket, key=key, **fields)
+        return self.apply(DeleteObject, bucket=bucket, key=key, **fields)
 
     def delete_version(self, version: Version, **fields: Any) -> Any:
         return self.delete(version.bucket, version.key, version=version.id, **fields)
 
     def tag(self, version: Version, body: bytes, name: str = "tags", **fields: Any) -> None:
-        self.apply(c.PutObjectDocument, **version.place, version=version.id, name=name, body=body, **fields)
+        self.apply(PutObjectDocument, **version.place, version=version.id, name=name, body=body, **fields)
 
     def annotate(
         self, version: Version, name: str, size: int = SIZE, kind: type = PutAnnotation, **fields: Any
@@ -165,12 +183,12 @@ class ScriptedStore:
 
     def rekey(self, version: Version, *sizes: int) -> None:
         blobs = tuple((self.content().blob, size) for size in sizes or [version.size])
-        self.apply(c.RekeyVersion, **version.place, replaces=None, encryption=ENCRYPTION, blobs=blobs)
+        self.apply(RekeyVersion, **version.place, replaces=None, encryption=ENCRYPTION, blobs=blobs)
 
     def begin(self, bucket: int, key: str, *numbers: int, **fields: Any) -> dict[str, Any]:
         """Create an upload with these parts. Returns the fields that name it in commands."""
         upload = {"bucket": bucket, "key": key, "upload": self.new_name()}
-        self.apply(c.CreateUpload, **upload, properties=PROPERTIES, initiator=OWNER, **fields)
+        self.apply(CreateUpload, **upload, properties=PROPERTIES, initiator=OWNER, **fields)
         for number in numbers:
             self.part(upload, number)
         return upload
@@ -178,11 +196,11 @@ class ScriptedStore:
     def part(self, upload: dict[str, Any], number: int) -> None:
         """Parts with an even number are inline."""
         content = self.content(inline=number % 2 == 0)
-        self.apply(c.CommitPart, **upload, number=number, content=content, etag="part")
+        self.apply(CommitPart, **upload, number=number, content=content, etag="part")
 
     def copy_part(self, upload: dict[str, Any], number: int, version: Version) -> None:
         span = {"source": version.source, "start": 0, "length": version.size}
-        self.apply(c.CopyPart, **upload, **span, number=number, etag="part")
+        self.apply(CopyPart, **upload, **span, number=number, etag="part")
 
     def completion(self, upload: dict[str, Any], *numbers: int) -> dict[str, Any]:
         """The fields of CompleteUpload; by default for all parts."""
@@ -199,12 +217,12 @@ class ScriptedStore:
         }
 
     def complete(self, upload: dict[str, Any], *numbers: int, **fields: Any) -> Version:
-        self.apply(c.CompleteUpload, **self.completion(upload, *numbers) | fields)
+        self.apply(CompleteUpload, **self.completion(upload, *numbers) | fields)
         return self.latest(upload["bucket"], upload["key"])
 
-    def reserve(self, kind: type[c.Command], reservation: str = "held", **fields: Any) -> Any:
+    def reserve(self, kind: type[Command], reservation: str = "held", **fields: Any) -> Any:
         command = self.command(kind, **fields)
-        return self.apply(c.Reserve, reservation=reservation, holder="h", fingerprint="", command=command)
+        return self.apply(Reserve, reservation=reservation, holder="h", fingerprint="", command=command)
 
     def begin_copy(self, bucket: int, *, is_fork: bool = False) -> int:
         return self.apply(BeginCopy, source=bucket, is_fork=is_fork, name=self.new_name())
@@ -257,7 +275,7 @@ class ScriptedStore:
         """Remove the garbage as upkeep does. Checks that exactly the used blobs remain, and returns them."""
         garbage = self.column("SELECT blob FROM garbage")
         self.files -= set(garbage)
-        self.apply(c.ForgetGarbage, blobs=tuple(garbage))
+        self.apply(ForgetGarbage, blobs=tuple(garbage))
         for _ in self.rows("SELECT 1 FROM annotation_garbage"):
             self.apply(PurgeAnnotations)
         remaining = self.files.union(self.column("SELECT blob FROM inline"))

@@ -13,8 +13,8 @@ from bleepstore.metadata import (
     Committed,
     Refused,
 )
-from bleepstore.metadata import commands as c
 from bleepstore.metadata.codec import decode, encode
+from bleepstore.metadata.commands import AbortUpload, CreateBucket, DeleteBucket
 from bleepstore.sqlite.apply.machine import APPLY
 from bleepstore.sqlite.apply.overhead import COUNT_OVERHEAD
 from bleepstore.sqlite.apply.usage_counters import COUNT
@@ -245,7 +245,7 @@ def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
     """All other writes wait for each transaction."""
     connection = new_database()
     replica = Replica(connection)
-    replica.run([c.CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
+    replica.run([CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
     result = encode(Committed(seq=1, etag="e", size=1, modified=1)) if completed else None
     connection.executemany(
         "INSERT INTO uploads "
@@ -257,11 +257,11 @@ def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
         [(100 + upload, part) for upload in range(uploads) for part in range(parts)],
     )
     before = connection.total_changes
-    replica.run([c.DeleteBucket(id="2", at=2, bucket=1)])
+    replica.run([DeleteBucket(id="2", at=2, bucket=1)])
     assert connection.total_changes - before < 2400  # with their checksums
     while left := connection.execute("SELECT id FROM uploads LIMIT 500").fetchall():
         for (upload,) in left:
-            replica.run([c.AbortUpload(id="3", at=3, bucket=1, key="k", upload=upload)])
+            replica.run([AbortUpload(id="3", at=3, bucket=1, key="k", upload=upload)])
     for table in ("uploads", "parts", "deleted_buckets"):
         assert connection.execute(f"SELECT * FROM {table}").fetchall() == [], table
     assert not [answer for answer in replica.answers if isinstance(answer, tuple)]

@@ -3,8 +3,18 @@
 from bleepstore.metadata import (
     ObjectProperties,
 )
-from bleepstore.metadata import commands as c
-from bleepstore.metadata.commands import Command
+from bleepstore.metadata.commands import (
+    EVENT_LEVEL,
+    Command,
+    CommitObject,
+    Content,
+    CreateBucket,
+    DeleteObject,
+    FollowEvents,
+    MoveCursor,
+    PutBucketDocument,
+    PutObjectDocument,
+)
 
 from core.tests.sqlite.random_commands import NewDatabase, Replica
 
@@ -18,23 +28,23 @@ def test_events_that_no_sink_will_read_are_not_kept(new_database: NewDatabase) -
         return int(count)
 
     def put(key: str) -> Command:
-        return c.CommitObject(
+        return CommitObject(
             id=key,
             at=1,
             bucket=1,
             key=key,
-            content=c.Content(size=0),
+            content=Content(size=0),
             etag="e",
             properties=ObjectProperties(owner="o"),
         )
 
-    replica.run([c.CreateBucket(id="1", at=1, name="b", owner="o", region="r"), put("before")])
+    replica.run([CreateBucket(id="1", at=1, name="b", owner="o", region="r"), put("before")])
     assert kept() == 0
-    replica.run([c.FollowEvents(id="2", at=1, sinks=("s",)), put("1"), put("2")])
+    replica.run([FollowEvents(id="2", at=1, sinks=("s",)), put("1"), put("2")])
     assert kept() == 2
-    replica.run([c.MoveCursor(id="3", at=1, sink="s", seq=replica.state.seq)])
+    replica.run([MoveCursor(id="3", at=1, sink="s", seq=replica.state.seq)])
     assert kept() == 0
-    replica.run([put("3"), c.FollowEvents(id="4", at=1, sinks=()), put("after")])
+    replica.run([put("3"), FollowEvents(id="4", at=1, sinks=()), put("after")])
     assert kept() == 0
 
 
@@ -42,29 +52,29 @@ def test_new_kinds_of_events_wait_for_the_feature_level(new_database: NewDatabas
     """The nodes of a cluster must not differ while it is upgraded."""
     replica = Replica(new_database())
     common = {"at": 1, "bucket": 1, "key": "k"}
-    put = c.CommitObject(
-        **common, id="2", content=c.Content(size=0), etag="e", properties=ObjectProperties(owner="o")
+    put = CommitObject(
+        **common, id="2", content=Content(size=0), etag="e", properties=ObjectProperties(owner="o")
     )
 
     def tag(value: bytes) -> Command:
-        return c.PutObjectDocument(**common, id="4", version=None, name="tags", body=value)
+        return PutObjectDocument(**common, id="4", version=None, name="tags", body=value)
 
     def kept() -> list[tuple[int, str]]:
         return replica.connection.execute("SELECT seq, name FROM events").fetchall()
 
-    replica.run([c.CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
-    replica.run([c.FollowEvents(id="3", at=1, sinks=("s",)), put, tag(b"a=1")])
+    replica.run([CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
+    replica.run([FollowEvents(id="3", at=1, sinks=("s",)), put, tag(b"a=1")])
     assert kept() == [(3, "s3:ObjectCreated:Put")]
-    replica.run([c.PutBucketDocument(id="5", at=1, bucket=1, name="notification", body=b"x"), tag(b"a=2")])
-    assert replica.state.level == c.EVENT_LEVEL
+    replica.run([PutBucketDocument(id="5", at=1, bucket=1, name="notification", body=b"x"), tag(b"a=2")])
+    assert replica.state.level == EVENT_LEVEL
     assert kept()[1:] == [(6, "s3:ObjectTagging:Put")]
 
 
 def test_events_of_one_command_have_sequence_numbers_of_their_own(new_database: NewDatabase) -> None:
     replica = Replica(new_database())
-    replica.run([c.CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
-    replica.run([c.FollowEvents(id="2", at=1, sinks=("s",))])
-    command = c.DeleteObject(id="3", at=1, bucket=1, key="k")
+    replica.run([CreateBucket(id="1", at=1, name="b", owner="o", region="r")])
+    replica.run([FollowEvents(id="2", at=1, sinks=("s",))])
+    command = DeleteObject(id="3", at=1, bucket=1, key="k")
     for _ in range(2):  # the first transaction is rolled back
         replica.connection.execute("BEGIN")
         replica.state.next()

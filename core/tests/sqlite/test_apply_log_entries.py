@@ -1,6 +1,6 @@
 """The state machine applies each entry of a replicated log at most once."""
 
-from bleepstore.metadata import commands as c
+from bleepstore.metadata.commands import DeleteObject
 
 from core.tests.sqlite.random_commands import NewDatabase, Replica
 
@@ -9,7 +9,7 @@ def test_entries_that_a_log_holds_twice_or_too_late_are_skipped(new_database: Ne
     replica = Replica(new_database())
     script = replica.follow([])
     put = script[1]
-    delete = c.DeleteObject(id="d", at=1, bucket=1, key=script[1].key)
+    delete = DeleteObject(id="d", at=1, bucket=1, key=script[1].key)
     again = Replica(new_database())
     entries = [
         ("one", 1, script[:1]),

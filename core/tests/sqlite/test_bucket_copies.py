@@ -2,7 +2,6 @@
 
 import pytest
 from bleepstore.metadata import ObjectProperties, Reason
-from bleepstore.metadata import commands as c
 from bleepstore.metadata.bucket_copies import (
     MAX_RUNNING,
     BeginCopy,
@@ -10,23 +9,34 @@ from bleepstore.metadata.bucket_copies import (
     DropBucket,
     DropRows,
 )
+from bleepstore.metadata.commands import (
+    CommitPart,
+    CompleteUpload,
+    Content,
+    CreateBucket,
+    CreateUpload,
+    DeleteBucket,
+    DeleteObject,
+    PutBucketDocument,
+    RestoreVersion,
+    SetQuota,
+)
 from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.metadata.rehearsal_commands import MarkForTests
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.apply.overhead import OF_VERSION
-from bleepstore.testing.metadata.kit_store import OWNER, Store, refused
+from bleepstore.testing.metadata.kit_store import OWNER, refused
+
+from core.tests.sqlite.engine_store import store_of
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 @pytest.fixture
 async def store(start_engine):
-    engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
+    return store_of(await start_engine())
 
 
 @pytest.fixture
@@ -89,7 +99,7 @@ async def test_blobs_become_garbage_after_their_last_holder(store, bucket):
     assert sorted(await store.garbage()) == ["a", "c1", "c2"]
     for table in ("blobs", "inline", "segments", "parts", "current", "bucket_copies", "copied_keys"):
         assert await store.engine.scan_rows(f"SELECT * FROM {table}", ()) == []
-    await store.apply(c.DeleteBucket, bucket=bucket.id)
+    await store.apply(DeleteBucket, bucket=bucket.id)
 
 
 async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(store, bucket):
@@ -139,7 +149,7 @@ async def test_fork_has_no_acls_and_owns_only_objects_that_its_owner_could_read(
 
 
 async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, bucket):
-    await store.apply(c.SetQuota, owner=OWNER, bucket=0, max_objects=9, max_bytes=10**6)
+    await store.apply(SetQuota, owner=OWNER, bucket=0, max_objects=9, max_bytes=10**6)
     target = await begin(store, bucket)
     with refused(Reason.QUOTA_EXCEEDED):
         await begin(store, bucket, "tuesday")
@@ -153,9 +163,9 @@ async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, b
 
 @pytest.mark.parametrize(("quota", "reserved"), [(9, 4), (15, 5)])
 async def test_latest_versions_are_counted_only_near_the_quota(store, bucket, quota, reserved):
-    await store.apply(c.PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
+    await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
     await store.put(bucket, "a")
-    await store.apply(c.SetQuota, owner=OWNER, bucket=0, max_objects=quota, max_bytes=None)
+    await store.apply(SetQuota, owner=OWNER, bucket=0, max_objects=quota, max_bytes=None)
     assert (await store.engine.copy_reads.copy(await begin(store, bucket))).remaining == reserved
 
 
@@ -181,7 +191,7 @@ async def test_only_copies_are_dropped_and_a_bucket_with_snapshots_is_not_delete
     with refused(Reason.BUCKET_STATE):
         await store.apply(DropBucket, target=empty.id)
     with refused(Reason.BUCKET_NOT_EMPTY):
-        await store.apply(c.DeleteBucket, bucket=empty.id)
+        await store.apply(DeleteBucket, bucket=empty.id)
 
 
 async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, bucket):
@@ -191,8 +201,8 @@ async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, buc
     await store.delete(bucket, "c")
     values = {"key": "c", "seq": old.seq, "latest": 0, "snapshot": snapshot.id}
     with refused(Reason.SOURCE_CHANGED):
-        await store.apply(c.RestoreVersion, bucket=other.id, **values)
-    await store.apply(c.RestoreVersion, bucket=bucket.id, **values)
+        await store.apply(RestoreVersion, bucket=other.id, **values)
+    await store.apply(RestoreVersion, bucket=bucket.id, **values)
     await drop(store, snapshot.id)
     assert (await store.object(bucket, "c")).etag == old.etag
     assert await store.garbage() == []
@@ -208,16 +218,14 @@ def new_state(db, keys):
     """A bucket with the id 1, whose objects have two parts."""
     state = State(db)
     stamp = {"id": "0", "at": 1}
-    state.apply(c.CreateBucket(**stamp, name="photos", owner=OWNER, region="r"))
+    state.apply(CreateBucket(**stamp, name="photos", owner=OWNER, region="r"))
     for key in keys:
         upload = {**stamp, "bucket": 1, "key": key, "upload": key}
-        state.apply(c.CreateUpload(**upload, properties=ObjectProperties(owner="other"), initiator="i"))
+        state.apply(CreateUpload(**upload, properties=ObjectProperties(owner="other"), initiator="i"))
         for number in (1, 2):
-            content = c.Content(size=1, blob=f"{key}-{number}")
-            state.apply(c.CommitPart(**upload, number=number, content=content, etag="e"))
-        state.apply(
-            c.CompleteUpload(**upload, generation=2, parts=((1, 2),), size=2, etag="e", checksum=None)
-        )
+            content = Content(size=1, blob=f"{key}-{number}")
+            state.apply(CommitPart(**upload, number=number, content=content, etag="e"))
+        state.apply(CompleteUpload(**upload, generation=2, parts=((1, 2),), size=2, etag="e", checksum=None))
     return state
 
 
@@ -237,7 +245,7 @@ def test_work_of_a_page_does_not_grow_with_the_bucket(new_database):
         target = state.seq + 1
         db.set_progress_handler(lambda: counts.append(1), 10)
         state.apply(BeginCopy(**stamp, source=1, is_fork=True, name="trial"))
-        state.apply(c.DeleteObject(**stamp, bucket=1, key="5"))
+        state.apply(DeleteObject(**stamp, bucket=1, key="5"))
         state.apply(CopyRows(**stamp, target=target, rows=9))
         db.set_progress_handler(None, 0)
         state.apply(CopyRows(**stamp, target=target, rows=3 * objects - 12))
@@ -267,7 +275,7 @@ def test_dropped_fork_settles_no_restores(new_database):
 def test_copied_annotations_leave_the_reservation_of_a_quota(new_database):
     state = new_state(db := new_database(), "ab")
     stamp = {"id": "0", "at": 1}
-    state.apply(c.SetQuota(**stamp, owner=OWNER, max_bytes=10**6))
+    state.apply(SetQuota(**stamp, owner=OWNER, max_bytes=10**6))
     annotation = Annotation(name="n", size=1, etag="e", modified=1, blob="note")
     state.apply(PutAnnotation(**stamp, bucket=1, key="a", seq=5, annotation=annotation, data=b"x"))
     target = state.apply(BeginCopy(**stamp, source=1, is_fork=False, name="monday"))

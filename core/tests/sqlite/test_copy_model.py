@@ -7,10 +7,23 @@ from dataclasses import fields
 
 import pytest
 from bleepstore.metadata import Refused
-from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import CommitRename
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.codec import decode, encode
+from bleepstore.metadata.commands import (
+    AddOverhead,
+    AdoptObject,
+    CommitObject,
+    CompleteUpload,
+    CopyObject,
+    DeleteBucket,
+    DeleteObject,
+    ForgetGarbage,
+    PutObjectDocument,
+    RekeyVersion,
+    Release,
+    RestoreVersion,
+)
 from bleepstore.metadata.encryption import stored_size
 from bleepstore.metadata.object_annotations import (
     DeleteAnnotation,
@@ -35,11 +48,11 @@ from tests.support.runs.chance import SEED, rounds
 
 STEPS = 300
 FIRST_SEED = 1000 * int(SEED or 0)
-WITHOUT_OBJECTS = {c.AddOverhead, WatchBucket, WalkExisting, QueueVersions, RecordTarget}
+WITHOUT_OBJECTS = {AddOverhead, WatchBucket, WalkExisting, QueueVersions, RecordTarget}
 """Commands for a bucket that have no key, and change no row of an object."""
 CHANGE_ROWS = (
-    *(c.CommitObject, c.CopyObject, c.RestoreVersion, RenameObject, c.DeleteObject, c.PutObjectDocument),
-    *(PutAnnotation, DeleteAnnotation, RekeyAnnotation, c.RekeyVersion, c.CompleteUpload, c.AdoptObject),
+    *(CommitObject, CopyObject, RestoreVersion, RenameObject, DeleteObject, PutObjectDocument),
+    *(PutAnnotation, DeleteAnnotation, RekeyAnnotation, RekeyVersion, CompleteUpload, AdoptObject),
 )
 _HOLDERS = """
     SELECT blob, inline, size, attributes FROM current WHERE blob IS NOT NULL
@@ -97,7 +110,7 @@ class Model:
         for step in range(steps):
             before = self.promised_objects()
             self.apply(command := self.new.next())
-            if (after := self.promised_objects()) > before and not isinstance(command, c.AdoptObject):
+            if (after := self.promised_objects()) > before and not isinstance(command, AdoptObject):
                 quota = self.column("SELECT max_objects FROM usage WHERE bucket_id = 0")
                 assert all(limit is None or after <= limit for limit in quota)
             if step % 10 == 0:
@@ -125,14 +138,14 @@ class Model:
                     del self.expected[command.target]
             case DropBucket() if self.state.facts(command.target).name.startswith("@"):
                 self.expected.pop(command.target, None)
-            case c.RekeyVersion() | RekeyAnnotation() if command.bucket in self.expected:
+            case RekeyVersion() | RekeyAnnotation() if command.bucket in self.expected:
                 if rekeyed := self.objects(command.bucket).get(key := command.key.encode()):
                     self.expected[command.bucket][key] = rekeyed
-            case c.ForgetGarbage():
+            case ForgetGarbage():
                 self.files -= set(command.blobs)
             case CommitRename():
                 self.files.add(command.content.blob)
-        if isinstance(command, c.RekeyVersion) and command.data is None:
+        if isinstance(command, RekeyVersion) and command.data is None:
             self.files |= {blob for blob, _ in command.blobs}
         elif (content := getattr(command, "content", None)) and content.blob and not content.data and result:
             self.files.add(content.blob)
@@ -204,22 +217,22 @@ class Model:
         for target in self.column("SELECT target FROM bucket_copies"):
             assert self.apply(CopyRows(**stamp(), target=target, rows=1000)) is True
         for bucket, key in rows("SELECT bucket_id, key FROM intents"):
-            self.apply(c.Release(**stamp(), bucket=bucket, key=key.decode(), reservation="r"))
+            self.apply(Release(**stamp(), bucket=bucket, key=key.decode(), reservation="r"))
         query = " UNION ALL ".join(
             f"SELECT bucket_id, key, coalesce(version, 'null') FROM {table} WHERE bucket_id < 4 "
             "OR bucket_id IN (SELECT id FROM buckets WHERE documents LIKE '%tracked%')"
             for table in ("history", "current")
         )
         for bucket, key, version in rows(query):
-            self.apply(c.DeleteObject(**stamp(), bucket=bucket, key=key.decode(), version=version))
+            self.apply(DeleteObject(**stamp(), bucket=bucket, key=key.decode(), version=version))
         self.check()
         for bucket in self.column("SELECT id FROM buckets ORDER BY id DESC"):
             self.apply(DropBucket(**stamp(), target=bucket))
             if self.apply(DropRows(**stamp(), target=bucket, rows=1000)) is not True:
-                assert self.apply(c.DeleteBucket(**stamp(), bucket=bucket)) is None
+                assert self.apply(DeleteBucket(**stamp(), bucket=bucket)) is None
         while self.column("SELECT 1 FROM annotation_garbage"):
             self.apply(PurgeAnnotations(**stamp()))
-        self.apply(c.ForgetGarbage(**stamp(), blobs=tuple(self.column("SELECT blob FROM garbage"))))
+        self.apply(ForgetGarbage(**stamp(), blobs=tuple(self.column("SELECT blob FROM garbage"))))
 
 
 def result_of(state, command):
@@ -278,7 +291,7 @@ def test_histories_have_an_accepted_command_of_each_kind(new_database):
         model = Model(new_database(), seed).run()
         steps = zip(model.script, model.results, strict=True)
         accepted |= {type(command) for command, result in steps if not isinstance(result, tuple)}
-    assert set(MAKERS) - accepted <= {c.DeleteBucket, CommitRename}  # it needs the intents of its rename
+    assert set(MAKERS) - accepted <= {DeleteBucket, CommitRename}  # it needs the intents of its rename
 
 
 def notices_wrong_copy(new_database):

@@ -11,8 +11,8 @@ import pytest
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable, VersionEntry
 from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.metadata import Store
 
+from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
@@ -111,8 +111,7 @@ async def test_role_of_a_killed_writer_is_taken(spawn: Any, start_engine: Any) -
     await child.line()
     engine = await start_engine()
     assert not engine.is_writer
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await engine.bucket("bucket")
     acknowledged: list[str] = []
     unknown = 0
@@ -157,8 +156,7 @@ async def test_role_is_taken_without_a_command(
 async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_engine: Any) -> None:
     """However long it reads, but not if it was killed."""
     engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     await store.put(bucket, "k", blob="read")
     reading = await spawn("read")
@@ -201,7 +199,6 @@ async def test_writer_without_a_socket_is_reported_as_busy(
     (tmp_path / "metadata.db-socket").unlink()
     engine._client.open = False
     engine._client.transport.write_eof()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     with pytest.raises(MetadataBusy, match="writer role"):
         await store.make_bucket()

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from bleepstore.testing.metadata import Store
+
+from core.tests.sqlite.engine_store import store_of
 
 pytestmark = pytest.mark.anyio
 
@@ -18,8 +19,7 @@ FILES = ("metadata.db", "metadata.db-wal", "metadata.db-shm")
 async def killed(start_engine: Any, tmp_path: Path) -> Path:
     """The files of a store whose server was killed, with permissions for everybody, in a folder like that."""
     engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     await store.put(await store.make_bucket(), "key", data=b"small")
     folder = tmp_path / "killed"
     folder.mkdir()

@@ -8,17 +8,11 @@ import pytest
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.metadata import Store
 
+from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
-
-
-def store_of(engine: SqliteEngine) -> Store:
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
 
 
 @pytest.fixture(autouse=True)

@@ -12,6 +12,7 @@ from bleepstore.sqlite.maintenance import overhead_counting
 from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.kit_store import refused
 
+from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
@@ -22,10 +23,7 @@ async def store(start_engine: Any, monkeypatch: pytest.MonkeyPatch) -> Store:
     """A store that treats three rows as many."""
     monkeypatch.setattr(usage_counters, "MAX_ROWS", 3)
     monkeypatch.setattr(overhead_counting, "INTERVAL", 0.01)
-    engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
+    return store_of(await start_engine())
 
 
 async def test_large_bucket_is_counted_while_others_write(store: Store) -> None:
@@ -66,8 +64,7 @@ async def test_count_of_a_quota_that_has_ended_is_not_added_to_the_next_one(stor
 async def test_first_notification_configuration_also_completes_older_quotas(start_engine: Any) -> None:
     """It raises the feature level above the one from which quotas count metadata."""
     engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     await store.put(bucket, "k", size=0)
     await store.apply(SetQuota, bucket=bucket.id, max_bytes=1 << 40)

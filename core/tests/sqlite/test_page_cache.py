@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 from bleepstore.sqlite.concurrency import page_cache as module
 from bleepstore.sqlite.concurrency.page_cache import PagePrefetcher
-from bleepstore.testing.metadata import Store
+
+from core.tests.sqlite.engine_store import store_of
 
 pytestmark = pytest.mark.anyio
 
@@ -56,8 +57,7 @@ async def test_row_prefetched_by_a_thread_is_read_unchanged(
 
     monkeypatch.setattr(PagePrefetcher, "_read", watched)
     engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     await store.put(bucket, "k", data=b"small", blob="b")
     engine._reader.prefetcher.until = float("inf")

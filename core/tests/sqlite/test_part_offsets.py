@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.metadata.commands import Content
-from bleepstore.testing.metadata import Store
 from bleepstore.testing.metadata.native_layout_tests import begin, completion, published, reserve
+
+from core.tests.sqlite.engine_store import store_of
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
@@ -26,8 +27,7 @@ def offset_of(number: int) -> int:
 
 async def new_list(engine: Any, *, is_native: bool = True) -> int:
     """Complete an upload, and return the id of its list of parts."""
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     if not is_native:
         record = await store.new_multipart(bucket, "k", {store.new_blob(): number for number in NUMBERS})

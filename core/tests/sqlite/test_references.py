@@ -5,9 +5,16 @@
 
 import pytest
 from bleepstore.metadata import Reason
-from bleepstore.metadata import commands as c
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata.bucket_copies import CopyRows
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    CommitPart,
+    Content,
+    CopyPart,
+    DeleteBucket,
+    ForgetGarbage,
+)
 from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
@@ -244,8 +251,8 @@ def test_dropped_fork_releases_only_its_own_versions_and_uploads(scripted):
 ENDS_OF_PARTS = {
     "replace": lambda store, upload: [store.part(upload, number) for number in (1, 2, 3)],
     "leave out": lambda store, upload: store.complete(upload, 4),
-    "abort": lambda store, upload: store.apply(c.AbortUpload, **upload),
-    "delete bucket": lambda store, upload: store.apply(c.DeleteBucket, bucket=upload["bucket"]),
+    "abort": lambda store, upload: store.apply(AbortUpload, **upload),
+    "delete bucket": lambda store, upload: store.apply(DeleteBucket, bucket=upload["bucket"]),
     "join in the cloud": lambda store, upload: store.complete(upload, 4, content=store.content()),
 }
 
@@ -272,7 +279,7 @@ def test_abort_of_a_completed_upload_keeps_its_object_and_other_uploads(scripted
     upload = scripted.begin(bucket, "key", 1, 2)
     scripted.complete(upload)
     blobs = scripted.collect_garbage()
-    scripted.apply(c.AbortUpload, **upload)
+    scripted.apply(AbortUpload, **upload)
     assert scripted.collect_garbage() == blobs
     assert scripted.column("SELECT id FROM uploads") == [other["upload"]]
 
@@ -282,10 +289,10 @@ def test_blob_with_a_token_is_never_garbage(scripted):
     bucket = scripted.bucket("b")
     upload = scripted.begin(bucket, "key")
     for token in ("first", "second"):
-        content = c.Content(size=SIZE, blob="b/key", token=token)
+        content = Content(size=SIZE, blob="b/key", token=token)
         scripted.put(bucket, "key", content=content)
-        scripted.apply(c.CommitPart, **upload, number=1, content=content, etag="part")
-    scripted.apply(c.AbortUpload, **upload)
+        scripted.apply(CommitPart, **upload, number=1, content=content, etag="part")
+    scripted.apply(AbortUpload, **upload)
     assert scripted.rows("SELECT * FROM garbage") == []
 
 
@@ -294,15 +301,15 @@ def test_forget_garbage_keeps_used_bytes_and_other_garbage(scripted):
     scripted.put(bucket, "key")
     content = scripted.content(inline=True)
     scripted.put(bucket, "key", content=content)
-    scripted.apply(c.ForgetGarbage, blobs=(content.blob,))
+    scripted.apply(ForgetGarbage, blobs=(content.blob,))
     assert scripted.collect_garbage() == {content.blob}
 
 
 def test_repair_overwrites_only_damaged_and_missing_inline_bytes(scripted):
     bucket = scripted.bucket("b")
     for name in ("intact", "damaged", "missing"):
-        scripted.put(bucket, name, content=c.Content(size=3, blob=name, data=b"old"))
-    scripted.put(bucket, "file", content=c.Content(size=3, blob="file"))
+        scripted.put(bucket, name, content=Content(size=3, blob=name, data=b"old"))
+    scripted.put(bucket, "file", content=Content(size=3, blob="file"))
     scripted.rows("UPDATE inline SET data = x'00' WHERE blob = 'damaged'")
     scripted.rows("DELETE FROM inline WHERE blob = 'missing'")
     names = ("intact", "damaged", "missing", "file", "unused")
@@ -330,9 +337,7 @@ def test_copied_range_keeps_exactly_the_blobs_that_it_covers(scripted, has_check
         scripted.rows("DELETE FROM segments_seals")
         scripted.rows("DELETE FROM blobs_seals")
     upload = scripted.begin(bucket, "range")
-    scripted.apply(
-        c.CopyPart, **upload, number=1, source=source.source, start=SIZE, length=2 * SIZE, etag="e"
-    )
+    scripted.apply(CopyPart, **upload, number=1, source=source.source, start=SIZE, length=2 * SIZE, etag="e")
     scripted.delete_version(parts)
     scripted.delete_version(source)
     assert scripted.collect_garbage() == {blob for blob, _, _ in spans}
@@ -416,5 +421,5 @@ def test_deletion_of_a_bucket_and_its_documents_leaves_the_rows_of_other_buckets
         store.configure(bucket, "acl", b"[]")
         store.configure(bucket, "policy", None)
         store.delete_version(store.put(bucket, "key", inline=True, modified=1))
-        store.apply(c.DeleteBucket, bucket=bucket)
+        store.apply(DeleteBucket, bucket=bucket)
         assert {table: store.rows(f"SELECT * FROM {table}") for table in CHECKSUMMED} == before

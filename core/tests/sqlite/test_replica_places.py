@@ -8,7 +8,16 @@ from typing import Any
 
 import pytest
 from bleepstore.metadata import Lock, ObjectProperties, Reason, Refused
-from bleepstore.metadata import commands as c
+from bleepstore.metadata.commands import (
+    Command,
+    CommitObject,
+    Content,
+    CreateBucket,
+    DeleteObject,
+    PutBucketDocument,
+    RestoreVersion,
+    SetQuota,
+)
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.replication_commands import WalkExisting
 from bleepstore.sqlite.apply import key_versions, replica_versions
@@ -35,14 +44,14 @@ class Site:
         self.state = State(connection)
         self.numbers = itertools.count(1)
         self.now = 1000
-        self.apply(c.CreateBucket, name="b", owner="o", region="r")
-        self.apply(c.SetQuota, bucket=1, max_bytes=10**9)
-        self.apply(c.PutBucketDocument, bucket=1, name="versioning", body=b"Enabled")
-        self.apply(c.PutBucketDocument, bucket=1, name="object-lock", body=b"")
+        self.apply(CreateBucket, name="b", owner="o", region="r")
+        self.apply(SetQuota, bucket=1, max_bytes=10**9)
+        self.apply(PutBucketDocument, bucket=1, name="versioning", body=b"Enabled")
+        self.apply(PutBucketDocument, bucket=1, name="object-lock", body=b"")
         if has_rules:
-            self.apply(c.PutBucketDocument, bucket=1, name="replication", body=RULES)
+            self.apply(PutBucketDocument, bucket=1, name="replication", body=RULES)
 
-    def apply(self, kind: Callable[..., c.Command], **fields: Any) -> Any:
+    def apply(self, kind: Callable[..., Command], **fields: Any) -> Any:
         self.db.execute("BEGIN")
         try:
             return self.state.apply(kind(id=f"{next(self.numbers):032x}", at=self.now, **fields))
@@ -53,11 +62,11 @@ class Site:
     def write(self, replica: Replica | None = None, *, marker: bool = False, held: bool = False) -> Any:
         """Returns the version id."""
         if marker:
-            return self.apply(c.DeleteObject, bucket=1, key="k", replica=replica).version
-        content = c.Content(size=3, blob=f"blob-{next(self.numbers)}")
+            return self.apply(DeleteObject, bucket=1, key="k", replica=replica).version
+        content = Content(size=3, blob=f"blob-{next(self.numbers)}")
         properties = ObjectProperties(owner="o", lock=Lock(hold=True) if held else None)
         fields = {"etag": "e", "content": content, "properties": properties, "replica": replica}
-        return self.apply(c.CommitObject, bucket=1, key="k", **fields).version
+        return self.apply(CommitObject, bucket=1, key="k", **fields).version
 
     def order(self) -> list[tuple[int, str]]:
         """Date and id of all versions, the oldest first, after checking the invariants."""
@@ -113,7 +122,7 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         if action < 0.5:
             if action < 0.05 and (objects := [row[2] for row in rows if not row[3]]):  # an undo
                 where = {"seq": chance.choice(objects), "latest": rows[-1][2]}
-                version = site.apply(c.RestoreVersion, bucket=1, key="k", **where).version
+                version = site.apply(RestoreVersion, bucket=1, key="k", **where).version
                 kind = {}
             else:
                 version = site.write(**kind)
@@ -128,7 +137,7 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         elif rows:
             modified, version, *_ = chance.choice(rows)
             try:
-                site.apply(c.DeleteObject, bucket=1, key="k", version=version)
+                site.apply(DeleteObject, bucket=1, key="k", version=version)
                 expected[own].remove((modified, version))
                 assert version not in held
             except Refused as refused:
@@ -186,8 +195,8 @@ def test_replica_without_room_below_a_newer_version_is_refused(
 def test_step_of_the_walk_ends_after_a_key_with_many_versions(new_database: NewDatabase) -> None:
     site = Site(new_database(), has_rules=False)
     for key in "aaabbbc":
-        site.apply(c.DeleteObject, bucket=1, key=key)
-    site.apply(c.PutBucketDocument, bucket=1, name="replication", body=RULES)
+        site.apply(DeleteObject, bucket=1, key=key)
+    site.apply(PutBucketDocument, bucket=1, name="replication", body=RULES)
     steps = [
         (
             site.apply(WalkExisting, bucket=1, target="far", keys=3),

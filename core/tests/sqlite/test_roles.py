@@ -6,22 +6,16 @@ from typing import Any
 
 import pytest
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataUnavailable
-from bleepstore.metadata import commands as c
+from bleepstore.metadata.commands import DeleteBucket, DeleteObject, PutBucketDocument
 from bleepstore.sqlite import directory_locks
 from bleepstore.sqlite import engine as engine_module
 from bleepstore.sqlite.concurrency.command_forwarding import CommandServer
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.metadata import Store
 
+from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import PATIENCE, async_wait_for
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
-
-
-def store_of(engine: SqliteEngine) -> Store:
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
 
 
 async def test_commands_of_other_engines_are_written_by_the_one_with_the_role(start_engine: Any) -> None:
@@ -44,11 +38,11 @@ async def test_changed_bucket_is_seen_by_every_engine_at_once(start_engine: Any)
         for engine in (one, other):
             assert (await engine.bucket(name)).acl == (None if number == 0 else b"0")
         body = str(number).encode()
-        await one.apply(c.PutBucketDocument(id="a", at=1, bucket=bucket.id, name="acl", body=body))
+        await one.apply(PutBucketDocument(id="a", at=1, bucket=bucket.id, name="acl", body=body))
         assert (await other.bucket(name)).acl == (await one.bucket(name)).acl == body
         assert (await other.object(name, "k"))[0].acl == body
-    assert await worker.apply(c.DeleteObject(id="d", at=2, bucket=bucket.id, key="k"))
-    await writer.apply(c.DeleteBucket(id="b", at=3, bucket=bucket.id))
+    assert await worker.apply(DeleteObject(id="d", at=2, bucket=bucket.id, key="k"))
+    await writer.apply(DeleteBucket(id="b", at=3, bucket=bucket.id))
     assert await worker.bucket(name) is None
     assert await worker.object(name, "k") == (None, None)
 

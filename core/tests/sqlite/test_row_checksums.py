@@ -16,6 +16,8 @@ from bleepstore.secret import Secret
 from bleepstore.settings import AuthSettings, MetadataSettings, Settings
 from bleepstore.testing.metadata import Store
 
+from core.tests.sqlite.engine_store import store_of
+
 pytestmark = pytest.mark.anyio
 
 SALVAGE = "bleepstore salvage"
@@ -25,12 +27,6 @@ def execute(folder: Path, statement: str) -> list[Any]:
     """A change by this connection gets no checksum, like a flipped bit."""
     with contextlib.closing(sqlite3.connect(folder / "metadata.db")) as database, database:
         return database.execute(statement).fetchall()
-
-
-def store_of(engine: Any) -> Store:
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
 
 
 @pytest.mark.parametrize(

@@ -17,15 +17,10 @@ from bleepstore.sqlite import checkpoints, scan, schema
 from bleepstore.sqlite.plugin import SqliteSettings, build
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
-from bleepstore.testing.metadata import Store
+
+from core.tests.sqlite.engine_store import store_of
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
-
-
-def store_of(engine: Any) -> Store:
-    store = Store(lambda: engine)
-    store.engine = engine
-    return store
 
 
 def execute(path: Path, *statements: str) -> None:

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from bleepstore.sqlite import shrinking
 from bleepstore.sqlite.shrinking import Shrinking
-from bleepstore.testing.metadata import Store
 
+from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import async_wait_for
 
 pytestmark = pytest.mark.anyio
@@ -30,8 +30,7 @@ async def test_database_gives_back_what_deleted_objects_had(
     """If the disk has little free space, a small database is rebuilt instead, which takes less time."""
     monkeypatch.setattr(Shrinking, "_has_ample_space", lambda _: has_ample_space)
     engine = await start_engine()
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     await asyncio.gather(*(store.put(bucket, f"{n:03}", data=bytes(30_000)) for n in range(100)))
     engine._checkpoints.empty_log()
@@ -50,8 +49,7 @@ async def test_file_is_truncated_after_a_reader_has_delayed_the_checkpoint(
     """A commit during the checkpoint has the same effect. No further write of a client follows."""
     engine = await start_engine()
     path = tmp_path / "metadata.db"
-    store = Store(lambda: engine)
-    store.engine = engine
+    store = store_of(engine)
     bucket = await store.make_bucket()
     await asyncio.gather(*(store.put(bucket, f"{n:03}", data=bytes(30_000)) for n in range(30)))
     checkpoints = engine._checkpoints

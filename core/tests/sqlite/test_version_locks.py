@@ -9,18 +9,56 @@ from typing import Any
 
 import pytest
 from bleepstore.metadata import Attributes, DataKey, Encryption, Lock, ObjectProperties, Refused
-from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands as jobs
-from bleepstore.metadata import object_annotations as a
-from bleepstore.metadata import replication_commands as r
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
-from bleepstore.metadata.commands import Command
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    AddOverhead,
+    AdoptObject,
+    Barrier,
+    Command,
+    CommitObject,
+    CommitPart,
+    CompleteUpload,
+    Content,
+    CopyObject,
+    CopyPart,
+    CountUsage,
+    CreateBucket,
+    CreateUpload,
+    DeleteBucket,
+    DeleteObject,
+    FollowEvents,
+    ForgetGarbage,
+    KeepAccount,
+    LockVersion,
+    MoveCursor,
+    PutBucketDocument,
+    PutDataKey,
+    PutIamDocuments,
+    PutObjectDocument,
+    RekeyVersion,
+    Release,
+    Reserve,
+    RestoreVersion,
+    SetDialect,
+    SetQuota,
+    Source,
+)
 from bleepstore.metadata.event_commands import DropEvents
+from bleepstore.metadata.object_annotations import (
+    Annotation,
+    DeleteAnnotation,
+    PurgeAnnotations,
+    PutAnnotation,
+    RekeyAnnotation,
+)
 from bleepstore.metadata.rehearsal_commands import AgeBucket, MarkForTests
 from bleepstore.metadata.rename_commands import RenameObject
+from bleepstore.metadata.replication_commands import QueueVersions, RecordAttempt, RecordTarget, WalkExisting
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.metadata.version_ids import version_id
 from bleepstore.metadata.watch_commands import ExpireWatches, WatchBucket
@@ -47,19 +85,19 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
     version = version_id(2, ID)
     properties = ObjectProperties(owner="o")
     new = {**key, "properties": properties, "etag": "e"}
-    content = c.Content(size=1, blob="new")
-    source = c.Source(bucket=1, key="k", version=version, seq=2, etag="e")
+    content = Content(size=1, blob="new")
+    source = Source(bucket=1, key="k", version=version, seq=2, etag="e")
     upload = {**key, "upload": "u"}
     change = {**key, "version": version, "seq": 2}
     intent = {"reservation": "r", "holder": "h", "fingerprint": "f"}
-    by_id = c.DeleteObject(**key, version=version, bypass=True)
-    note = a.Annotation(name="a", size=1, etag="e", modified=1, blob="note")
+    by_id = DeleteObject(**key, version=version, bypass=True)
+    note = Annotation(name="a", size=1, etag="e", modified=1, blob="note")
     rename = RenameObject(**common, bucket=1, key="renamed", source="k", seq=2)
     return {
-        c.CreateBucket: [c.CreateBucket(**common, name="b", owner="o", region="r")],
-        c.DeleteBucket: [c.DeleteBucket(**common, bucket=1)],
-        c.PutBucketDocument: [
-            c.PutBucketDocument(**common, bucket=1, name=name, body=body)
+        CreateBucket: [CreateBucket(**common, name="b", owner="o", region="r")],
+        DeleteBucket: [DeleteBucket(**common, bucket=1)],
+        PutBucketDocument: [
+            PutBucketDocument(**common, bucket=1, name=name, body=body)
             for name, body in (("versioning", b"Suspended"), ("versioning", None), ("object-lock", None))
         ],
         jobs.CreateJob: [
@@ -71,65 +109,65 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         jobs.AddJobTasks: [jobs.AddJobTasks(**common, job=2, total=0, tasks=())],
         jobs.RecordJobTasks: [jobs.RecordJobTasks(**common, job=2, last=1)],
         jobs.ForgetJobTasks: [jobs.ForgetJobTasks(**common, job=2)],
-        c.PutIamDocuments: [c.PutIamDocuments(**common, documents={"user/k": None}, unchanged={})],
-        c.SetQuota: [
-            c.SetQuota(**common, bucket=1, max_objects=0, max_bytes=0),
-            c.SetQuota(**common, bucket=1),
+        PutIamDocuments: [PutIamDocuments(**common, documents={"user/k": None}, unchanged={})],
+        SetQuota: [
+            SetQuota(**common, bucket=1, max_objects=0, max_bytes=0),
+            SetQuota(**common, bucket=1),
         ],
-        c.AddOverhead: [c.AddOverhead(**common, bucket=1, since=1, bytes=1)],
-        c.CommitObject: [c.CommitObject(**new, content=content)],
-        c.CopyObject: [c.CopyObject(**new, source=source)],
-        c.RestoreVersion: [c.RestoreVersion(**key, seq=2, latest=2)],
+        AddOverhead: [AddOverhead(**common, bucket=1, since=1, bytes=1)],
+        CommitObject: [CommitObject(**new, content=content)],
+        CopyObject: [CopyObject(**new, source=source)],
+        RestoreVersion: [RestoreVersion(**key, seq=2, latest=2)],
         RenameObject: [rename],
         ReserveRename: [ReserveRename(**common, **intent, command=rename)],
-        CommitRename: [CommitRename(**common, reservation="r", command=rename, content=c.Content(size=1))],
-        c.DeleteObject: [by_id, c.DeleteObject(**key, bypass=True), by_id],
-        c.PutObjectDocument: [c.PutObjectDocument(**change, name="tags", body=None)],
-        c.LockVersion: [
-            c.LockVersion(**change, bypass=True),
-            c.LockVersion(**change, bypass=True, mode="COMPLIANCE", until=FAR - 1),
-            c.LockVersion(**change, bypass=True, mode="GOVERNANCE", until=FAR + 1),
+        CommitRename: [CommitRename(**common, reservation="r", command=rename, content=Content(size=1))],
+        DeleteObject: [by_id, DeleteObject(**key, bypass=True), by_id],
+        PutObjectDocument: [PutObjectDocument(**change, name="tags", body=None)],
+        LockVersion: [
+            LockVersion(**change, bypass=True),
+            LockVersion(**change, bypass=True, mode="COMPLIANCE", until=FAR - 1),
+            LockVersion(**change, bypass=True, mode="GOVERNANCE", until=FAR + 1),
         ]
         if lock.mode
-        else [c.LockVersion(**change, bypass=True)],
-        c.CreateUpload: [c.CreateUpload(**upload, properties=properties, initiator="i")],
-        c.CommitPart: [c.CommitPart(**upload, number=1, content=c.Content(size=1, blob="p"), etag="e")],
-        c.CopyPart: [c.CopyPart(**upload, number=2, source=source, start=0, length=2, etag="e")],
-        c.CompleteUpload: [
-            c.CompleteUpload(**upload, generation=2, parts=((2, 2),), size=2, etag="e", checksum=None)
+        else [LockVersion(**change, bypass=True)],
+        CreateUpload: [CreateUpload(**upload, properties=properties, initiator="i")],
+        CommitPart: [CommitPart(**upload, number=1, content=Content(size=1, blob="p"), etag="e")],
+        CopyPart: [CopyPart(**upload, number=2, source=source, start=0, length=2, etag="e")],
+        CompleteUpload: [
+            CompleteUpload(**upload, generation=2, parts=((2, 2),), size=2, etag="e", checksum=None)
         ],
-        c.AbortUpload: [c.AbortUpload(**upload)],
-        c.PutDataKey: [
-            c.PutDataKey(
+        AbortUpload: [AbortUpload(**upload)],
+        PutDataKey: [
+            PutDataKey(
                 **common,
                 key=DataKey(id="d", kms_key="", generation=1, provider="", provider_key="", wrapped=b""),
             )
         ],
         # With the right size and encryption it replaces the blobs, and the kit checks that the lock stays.
-        c.RekeyVersion: [
-            c.RekeyVersion(**key, seq=2, replaces=replaces, encryption=Encryption("AES256", 1), blobs=blobs)
+        RekeyVersion: [
+            RekeyVersion(**key, seq=2, replaces=replaces, encryption=Encryption("AES256", 1), blobs=blobs)
             for replaces, blobs in ((None, ()), (Encryption("aws:kms"), (("other", 5),)))
         ],
-        a.PutAnnotation: [a.PutAnnotation(**key, seq=2, annotation=note, data=b"x")],
-        a.RekeyAnnotation: [a.RekeyAnnotation(**key, seq=2, annotation=note, data=b"x", replaces="locked")],
-        a.DeleteAnnotation: [a.DeleteAnnotation(**key, seq=2, name="a", bypass=True)],
-        a.PurgeAnnotations: [a.PurgeAnnotations(**common)],
-        c.Reserve: [c.Reserve(**common, **intent, command=by_id)],
-        c.Release: [c.Release(**key, reservation="r")],
+        PutAnnotation: [PutAnnotation(**key, seq=2, annotation=note, data=b"x")],
+        RekeyAnnotation: [RekeyAnnotation(**key, seq=2, annotation=note, data=b"x", replaces="locked")],
+        DeleteAnnotation: [DeleteAnnotation(**key, seq=2, name="a", bypass=True)],
+        PurgeAnnotations: [PurgeAnnotations(**common)],
+        Reserve: [Reserve(**common, **intent, command=by_id)],
+        Release: [Release(**key, reservation="r")],
         **{
             kind: [
                 kind(**key, owner="o", attributes=Attributes(), seq=2, content=content, etag="e", modified=1)
-                for content in (None, c.Content(size=1, blob="b/k", token="t"))
+                for content in (None, Content(size=1, blob="b/k", token="t"))
             ]
-            for kind in (c.AdoptObject, AdoptFile)
+            for kind in (AdoptObject, AdoptFile)
         },
-        c.ForgetGarbage: [c.ForgetGarbage(**common, blobs=("locked",))],
-        c.CountUsage: [c.CountUsage(**common, bucket=1)],
-        c.Barrier: [c.Barrier(**common)],
-        c.KeepAccount: [c.KeepAccount(**common, account="o")],
-        c.SetDialect: [c.SetDialect(**common, name="d")],
-        c.FollowEvents: [c.FollowEvents(**common, sinks=())],
-        c.MoveCursor: [c.MoveCursor(**common, sink="s", seq=FAR)],
+        ForgetGarbage: [ForgetGarbage(**common, blobs=("locked",))],
+        CountUsage: [CountUsage(**common, bucket=1)],
+        Barrier: [Barrier(**common)],
+        KeepAccount: [KeepAccount(**common, account="o")],
+        SetDialect: [SetDialect(**common, name="d")],
+        FollowEvents: [FollowEvents(**common, sinks=())],
+        MoveCursor: [MoveCursor(**common, sink="s", seq=FAR)],
         MendInline: [MendInline(**common, blobs={"locked": b"other"})],
         RecordWriteTimes: [RecordWriteTimes(**common)],
         DropEvents: [DropEvents(**common, seqs=(1, 2, 3))],
@@ -142,16 +180,16 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
         BeginCopy: [BeginCopy(**common, source=1, is_fork=True, name="fork")],
         CopyRows: [CopyRows(**common, target=target, rows=10) for target in (1, 3)],
         DropBucket: [
-            c.PutBucketDocument(**common, bucket=1, name="copy-of", body=b"{}"),
+            PutBucketDocument(**common, bucket=1, name="copy-of", body=b"{}"),
             DropBucket(**common, target=1),
             DropRows(**common, target=1, rows=10),
         ],
         DropRows: [DropRows(**common, target=1, rows=10)],
         ExpireWatches: [ExpireWatches(**common)],
-        r.WalkExisting: [r.WalkExisting(**common, bucket=1, target="t", keys=1)],
-        r.QueueVersions: [r.QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],
-        r.RecordAttempt: [r.RecordAttempt(**key, target="t", seq=2, changed=2)],
-        r.RecordTarget: [r.RecordTarget(**common, bucket=1, target="t", state="down", error="e")],
+        WalkExisting: [WalkExisting(**common, bucket=1, target="t", keys=1)],
+        QueueVersions: [QueueVersions(**common, bucket=1, target="t", versions=(("k", 2, 1),))],
+        RecordAttempt: [RecordAttempt(**key, target="t", seq=2, changed=2)],
+        RecordTarget: [RecordTarget(**common, bucket=1, target="t", state="down", error="e")],
     }
 
 
@@ -159,10 +197,10 @@ def make_locked(connection: sqlite3.Connection, lock: Lock, documents: Any = LOC
     """A bucket with object lock, and in it the version 2 of ``k``."""
     state = State(connection)
     properties = ObjectProperties(owner="o", lock=lock)
-    content = c.Content(size=5, blob="locked", data=b"bytes")
-    state.apply(c.CreateBucket(id=ID, at=1, name="b", owner="o", region="r", documents=documents))
+    content = Content(size=5, blob="locked", data=b"bytes")
+    state.apply(CreateBucket(id=ID, at=1, name="b", owner="o", region="r", documents=documents))
     state.apply(
-        c.CommitObject(id=ID, at=1, bucket=1, key="k", properties=properties, etag="e", content=content)
+        CommitObject(id=ID, at=1, bucket=1, key="k", properties=properties, etag="e", content=content)
     )
     return state
 

@@ -4,9 +4,20 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.metadata import Attributes, Lock, Reason
-from bleepstore.metadata import commands as c
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata.bucket_copies import DropBucket, DropRows
+from bleepstore.metadata.commands import (
+    AbortUpload,
+    AdoptObject,
+    CommitObject,
+    CompleteUpload,
+    Condition,
+    Content,
+    CopyObject,
+    DeleteBucket,
+    DeleteObject,
+    Release,
+)
 from bleepstore.metadata.object_annotations import DeleteAnnotation, RekeyAnnotation
 from bleepstore.metadata.rename_commands import TOKEN_LIFETIME, RenameCondition, RenameObject
 from bleepstore.metadata.replication import Replica
@@ -14,8 +25,8 @@ from bleepstore.metadata.replication import Replica
 from core.tests.sqlite.scripted_store import NOW, OWNER, PROPERTIES, SIZE, ScriptedStore
 
 SECOND = NOW // 1000
-NEW = {"etag": "new", "content": c.Content(size=0), "properties": PROPERTIES}
-UPSTREAM = c.Content(size=SIZE, blob="b/key", token="old")
+NEW = {"etag": "new", "content": Content(size=0), "properties": PROPERTIES}
+UPSTREAM = Content(size=SIZE, blob="b/key", token="old")
 
 
 @pytest.fixture
@@ -31,30 +42,30 @@ def versioned(scripted):
 @pytest.mark.parametrize(
     ("method", "kind"),
     [
-        *(("apply", kind) for kind in (c.CommitObject, c.CopyObject, c.CompleteUpload, c.DeleteObject)),
-        *(("reserve", kind) for kind in (c.CommitObject, c.CompleteUpload, c.DeleteObject)),
+        *(("apply", kind) for kind in (CommitObject, CopyObject, CompleteUpload, DeleteObject)),
+        *(("reserve", kind) for kind in (CommitObject, CompleteUpload, DeleteObject)),
     ],
 )
 def test_write_needs_its_precondition(scripted, bucket, method, kind):
     source = scripted.put(bucket, "source", etag="other").source
     for exists, condition, reason in [
-        (True, c.Condition(if_none_match=True), Reason.IF_NONE_MATCH),
-        (True, c.Condition(if_match=("other",)), Reason.IF_MATCH),
-        (True, c.Condition(if_match=()), Reason.IF_MATCH),
-        (True, c.Condition(if_match=("other", "etag")), None),
-        (True, c.Condition(if_match=("*",)), None),
-        (False, c.Condition(if_none_match=True), None),
-        (False, c.Condition(if_match=("*",)), Reason.NO_SUCH_KEY),
+        (True, Condition(if_none_match=True), Reason.IF_NONE_MATCH),
+        (True, Condition(if_match=("other",)), Reason.IF_MATCH),
+        (True, Condition(if_match=()), Reason.IF_MATCH),
+        (True, Condition(if_match=("other", "etag")), None),
+        (True, Condition(if_match=("*",)), None),
+        (False, Condition(if_none_match=True), None),
+        (False, Condition(if_match=("*",)), Reason.NO_SUCH_KEY),
     ]:
         key = scripted.new_name()
         if exists:
             scripted.put(bucket, key)
         fields = {"bucket": bucket, "key": key, "condition": condition}
-        if kind is c.CommitObject:
+        if kind is CommitObject:
             fields |= NEW
-        elif kind is c.CopyObject:
+        elif kind is CopyObject:
             fields |= {"source": source, "etag": "new", "properties": PROPERTIES}
-        elif kind is c.CompleteUpload:
+        elif kind is CompleteUpload:
             fields |= scripted.completion(scripted.begin(bucket, key, 1))
         with scripted.expecting(reason):
             getattr(scripted, method)(kind, **fields)
@@ -71,18 +82,18 @@ def test_delete_needs_each_fact_of_its_match(scripted, bucket, versioned, target
     for name, value in facts.items():
         for wrong in (value - 1, value + 1):
             with scripted.expecting(Reason.IF_MATCH):
-                send(c.DeleteObject, **fields, key="key", match=facts | {name: wrong})
+                send(DeleteObject, **fields, key="key", match=facts | {name: wrong})
     with scripted.expecting(Reason.NO_SUCH_KEY):
-        send(c.DeleteObject, **fields, key="missing", match=facts)
-    send(c.DeleteObject, **fields, key="key", match=facts)
+        send(DeleteObject, **fields, key="missing", match=facts)
+    send(DeleteObject, **fields, key="key", match=facts)
 
 
 def test_delete_of_a_version_compares_the_etag_of_the_latest_one(scripted, versioned):
     older = scripted.put(versioned, "key", etag="older")
     latest = scripted.put(versioned, "key", etag="latest")
     with scripted.expecting(Reason.IF_MATCH):
-        scripted.delete_version(older, condition=c.Condition(if_match=("older",)))
-    scripted.delete_version(older, condition=c.Condition(if_match=("latest",)))
+        scripted.delete_version(older, condition=Condition(if_match=("older",)))
+    scripted.delete_version(older, condition=Condition(if_match=("latest",)))
     assert scripted.versions() == [latest]
 
 
@@ -94,7 +105,7 @@ def test_delete_with_a_foreign_version_id_deletes_nothing(scripted, bucket, vers
     similar_id = older.id[:-1] + ("1" if older.id.endswith("0") else "0")
     for change in ({"bucket": bucket}, {"key": "other"}, {"id": similar_id}, {"id": "null"}):
         assert not scripted.delete_version(older._replace(**change)).was_there
-    assert scripted.reserve(c.DeleteObject, bucket=bucket, key="key", version=older.id).blob is None
+    assert scripted.reserve(DeleteObject, bucket=bucket, key="key", version=older.id).blob is None
     assert scripted.versions() == versions
 
 
@@ -127,7 +138,7 @@ def test_rename_needs_the_conditions_of_both_keys(scripted, bucket, side, condit
 
 CHANGES = {
     "bytes": lambda store, version: store.put(version.bucket, version.key, etag="new"),
-    "size": lambda store, version: store.put(version.bucket, version.key, content=c.Content(size=0)),
+    "size": lambda store, version: store.put(version.bucket, version.key, content=Content(size=0)),
     "owner": lambda store, version: store.put(
         version.bucket, version.key, properties=replace(PROPERTIES, owner="other")
     ),
@@ -302,7 +313,7 @@ def test_upload_is_aborted_only_with_its_bucket_and_key(scripted, bucket, versio
     upload = scripted.begin(bucket, "key", 1)
     for change in ({"bucket": versioned}, {"key": "other"}, {"upload": "other"}):
         with scripted.expecting(Reason.NO_SUCH_UPLOAD):
-            scripted.apply(c.AbortUpload, **upload | change)
+            scripted.apply(AbortUpload, **upload | change)
 
 
 def test_upload_with_a_newer_part_is_neither_completed_nor_expired(scripted, bucket):
@@ -311,23 +322,23 @@ def test_upload_with_a_newer_part_is_neither_completed_nor_expired(scripted, buc
     scripted.part(upload, 1)
     for send in (scripted.apply, scripted.reserve):
         with scripted.expecting(Reason.UPLOAD_CHANGED):
-            send(c.CompleteUpload, **completion)
+            send(CompleteUpload, **completion)
     with scripted.expecting(Reason.UPLOAD_CHANGED):
-        scripted.apply(c.AbortUpload, **upload, generation=completion["generation"])
+        scripted.apply(AbortUpload, **upload, generation=completion["generation"])
 
 
 def test_completed_upload_takes_no_part_and_overwrites_no_later_object(scripted, bucket):
     upload = scripted.begin(bucket, "key", 1)
     completion = scripted.completion(upload)
-    committed = scripted.apply(c.CompleteUpload, **completion)
+    committed = scripted.apply(CompleteUpload, **completion)
     later = scripted.put(bucket, "key")
     with scripted.expecting(Reason.NO_SUCH_UPLOAD):
         scripted.part(upload, 1)
     with scripted.expecting(Reason.NO_SUCH_UPLOAD):
         scripted.copy_part(upload, 1, later)
     with scripted.expecting(Reason.UPLOAD_CHANGED):
-        scripted.reserve(c.CompleteUpload, **completion)
-    assert scripted.apply(c.CompleteUpload, **completion) == committed
+        scripted.reserve(CompleteUpload, **completion)
+    assert scripted.apply(CompleteUpload, **completion) == committed
     assert scripted.versions() == [later]
 
 
@@ -339,13 +350,13 @@ def test_bucket_with_any_content_is_not_deleted(scripted, versioned, content):
         case "delete marker":
             scripted.delete(versioned, "key")
         case "intent":
-            scripted.reserve(c.CommitObject, bucket=versioned, key="key", **NEW)
+            scripted.reserve(CommitObject, bucket=versioned, key="key", **NEW)
         case "snapshot":
             scripted.snapshot(versioned)
         case "running fork":
             scripted.begin_copy(versioned, is_fork=True)
     with scripted.expecting(Reason.BUCKET_NOT_EMPTY):
-        scripted.apply(c.DeleteBucket, bucket=versioned)
+        scripted.apply(DeleteBucket, bucket=versioned)
 
 
 @pytest.mark.parametrize("protection", ["object lock", "replication", "snapshot"])
@@ -394,13 +405,13 @@ def test_adopted_object_keeps_its_own_tags(scripted, bucket, versioned):
     version = scripted.put(versioned, "key")
     scripted.tag(version, b"a=1")
     fields = {"etag": "new", "modified": NOW, "attributes": Attributes(), "owner": OWNER}
-    assert scripted.apply(c.AdoptObject, **version.place, **fields, content=UPSTREAM)
+    assert scripted.apply(AdoptObject, **version.place, **fields, content=UPSTREAM)
     assert scripted.data(scripted.latest(versioned, "key")).tags == b"a=1"
 
 
 def test_intent_belongs_to_one_bucket(scripted, bucket, versioned):
     for holder in (bucket, versioned):
-        scripted.reserve(c.CommitObject, bucket=holder, key="key", **NEW)
+        scripted.reserve(CommitObject, bucket=holder, key="key", **NEW)
     scripted.put(bucket, "key", reservation="held")
     assert scripted.column("SELECT bucket_id FROM intents") == [versioned]
 
@@ -417,12 +428,12 @@ def file_rename(scripted, bucket):
 
 @pytest.mark.parametrize("key", ["source", "key"])
 def test_rename_of_a_file_needs_the_intents_of_both_keys(scripted, bucket, file_rename, key):
-    scripted.reserve(c.CommitObject, bucket=bucket, key=key, **NEW)
+    scripted.reserve(CommitObject, bucket=bucket, key=key, **NEW)
     with scripted.expecting(Reason.HELD):
         scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
-    scripted.apply(c.Release, bucket=bucket, key=key, reservation="held")
+    scripted.apply(Release, bucket=bucket, key=key, reservation="held")
     scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
-    assert scripted.apply(c.Release, bucket=bucket, key=key, reservation="rename")
+    assert scripted.apply(Release, bucket=bucket, key=key, reservation="rename")
     assert len(scripted.rows("SELECT * FROM intents")) == 1
     with scripted.expecting(Reason.RESERVATION_LOST):
         scripted.apply(CommitRename, **file_rename, content=UPSTREAM)
