@@ -134,7 +134,7 @@ def script_of_everything() -> list[Command]:
         return {"id": str(step), "at": step}
 
     properties = ObjectProperties(owner="o")
-    made = {"bucket": 1, "properties": properties}
+    written = {"bucket": 1, "properties": properties}
     source = Source(bucket=1, key="k", version=None, seq=4, etag="e")
     part = {"bucket": 1, "key": "m", "upload": "u"}
     content = Content(size=5, blob="blob", data=b"bytes")
@@ -142,8 +142,8 @@ def script_of_everything() -> list[Command]:
         CreateBucket(**common(), name="b", owner="o", region="r"),
         FollowEvents(**common(), sinks=("s",)),
         SetQuota(**common(), bucket=1, max_bytes=100_000),
-        CommitObject(**common(), **made, key="k", etag="e", content=content),
-        CopyObject(**common(), **made, key="copy", etag="e", source=source),
+        CommitObject(**common(), **written, key="k", etag="e", content=content),
+        CopyObject(**common(), **written, key="copy", etag="e", source=source),
         PutObjectDocument(**common(), bucket=1, key="k", version=None, name="acl", body=b"a"),
         PutBucketDocument(**common(), bucket=1, name="tagging", body=b"t"),
         CreateUpload(**common(), **part, properties=properties, initiator="i"),
@@ -158,7 +158,7 @@ def script_of_everything() -> list[Command]:
             reservation="r",
             holder="h",
             fingerprint="f",
-            command=CommitObject(**common(), **made, key="k", etag="e", content=Content(size=1)),
+            command=CommitObject(**common(), **written, key="k", etag="e", content=Content(size=1)),
         ),
         Release(**common(), bucket=1, key="k", reservation="r"),
         AdoptObject(
@@ -184,7 +184,7 @@ def script_of_everything() -> list[Command]:
         Barrier(**common()),
         DeleteBucket(**common(), bucket=1),
         CreateBucket(**common(), name="locked", owner="o", region="r"),
-        CommitObject(**common(), **{**made, "bucket": LOCKED}, key="k", etag="e", content=Content(size=0)),
+        CommitObject(**common(), **{**written, "bucket": LOCKED}, key="k", etag="e", content=Content(size=0)),
         PutBucketDocument(**common(), bucket=LOCKED, name="versioning", body=b"Enabled"),
         PutBucketDocument(**common(), bucket=LOCKED, name="object-lock", body=b""),
         LockVersion(**common(), bucket=LOCKED, key="k", version=None, seq=LOCKED + 1, hold=False),

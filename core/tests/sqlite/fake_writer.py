@@ -22,12 +22,12 @@ class Submit:
         self.answers: list[asyncio.Future[Any]] = []
         self.outcome: Any = None
         self.held = False
-        self.came = asyncio.Event()
+        self.arrived = asyncio.Event()
 
-    def __call__(self, given: Command, submitted: float) -> asyncio.Future[Any]:
-        self.seen.append(given)
+    def __call__(self, command: Command, submitted: float) -> asyncio.Future[Any]:
+        self.seen.append(command)
         self.accounts.append(ACCOUNT.get())
-        self.came.set()
+        self.arrived.set()
         future: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self.answers.append(future)
         if not self.held:
@@ -43,11 +43,12 @@ class Submit:
     async def wait_for_commands(self, count: int) -> None:
         async with asyncio.timeout(PATIENCE):
             while len(self.seen) < count:
-                self.came.clear()
-                await self.came.wait()
+                self.arrived.clear()
+                await self.arrived.wait()
 
 
 async def outcome(future: asyncio.Future[Any]) -> Any:
+    """The result of the future, or its exception."""
     async with asyncio.timeout(PATIENCE):
         try:
             return await future

@@ -9,6 +9,7 @@ from bleepstore.metadata import (
     Checksum,
     Encryption,
     ObjectProperties,
+    Reason,
     Refused,
 )
 from bleepstore.metadata.commands import (
@@ -54,7 +55,7 @@ class Intent(NamedTuple):
     one: int
     other: int
     stale: bool
-    """Whether the command speaks of another state than the one there is."""
+    """Whether the command expects a different state from the current one."""
 
 
 def intent_of(number: int) -> Intent:
@@ -69,9 +70,14 @@ def intent_of(number: int) -> Intent:
 intents = st.lists(st.integers(0, 24 * len(KEYS) * 8 * 8 * 10 - 1).map(intent_of), min_size=15, max_size=60)
 
 
-PRELUDE = tuple(
-    Intent(kind, key, one, 0, False)
-    for kind, key, one in ((0, 0, 0), (2, 0, 1), (2, 1, 2), (8, 0, 0), (9, 0, 1), (11, 0, 2), (8, 1, 0))
+PRELUDE = (
+    Intent(kind=0, key=0, one=0, other=0, stale=False),  # CreateBucket
+    Intent(kind=2, key=0, one=1, other=0, stale=False),  # CommitObject
+    Intent(kind=2, key=1, one=2, other=0, stale=False),  # CommitObject, inline
+    Intent(kind=8, key=0, one=0, other=0, stale=False),  # CreateUpload
+    Intent(kind=9, key=0, one=1, other=0, stale=False),  # CommitPart
+    Intent(kind=11, key=0, one=2, other=0, stale=False),  # CopyPart
+    Intent(kind=8, key=1, one=0, other=0, stale=False),  # CreateUpload
 )
 """A bucket, a stored and an inline object, an upload with two parts, and one without."""
 
@@ -81,9 +87,9 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
     kind, _, one, other, stale = intent
     common = {"id": f"{step:032x}", "at": 1000 * step}
     buckets = [bucket for (bucket,) in db.execute("SELECT id FROM buckets ORDER BY id")] or [0]
-    spot = {"bucket": buckets[other % len(buckets)], "key": KEYS[intent.key]}
+    place = {"bucket": buckets[other % len(buckets)], "key": KEYS[intent.key]}
     conditions = [Condition()] * 5 + [Condition(if_none_match=True), Condition(if_match=("e", "f"))]
-    made = {
+    written = {
         "etag": "ef"[one % 2],
         "properties": ObjectProperties(
             owner="o", attributes=Attributes(metadata={"b": "1", "a": "2"} if one % 3 else {})
@@ -102,28 +108,28 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
     uploads = db.execute(
         "SELECT bucket_id, key, id, generation, segments FROM uploads ORDER BY completed IS NULL DESC, id"
     ).fetchall()
-    found = uploads[other % min(len(uploads), 3)] if uploads else (1, b"k", "nothing", 0, 0)
-    upload = {"bucket": found[0], "key": found[1].decode(), "upload": found[2]}
+    upload_row = uploads[other % min(len(uploads), 3)] if uploads else (1, b"k", "nothing", 0, 0)
+    upload = {"bucket": upload_row[0], "key": upload_row[1].decode(), "upload": upload_row[2]}
     match kind:
         case 0:
             return CreateBucket(**common, name=f"bucket-{one % 3}", owner="o", region="r")
         case 1:
-            return DeleteBucket(**common, bucket=spot["bucket"])
+            return DeleteBucket(**common, bucket=place["bucket"])
         case 2 | 3 | 4:
-            return CommitObject(**common, **spot, **made, content=content[one % 3])
+            return CommitObject(**common, **place, **written, content=content[one % 3])
         case 5 | 6:
             attributes = Attributes(encryption=encryption_of(db, seq))
             if attributes.encryption is not None and one:
-                made["properties"] = ObjectProperties(owner="o", attributes=attributes)
-            return CopyObject(**common, **spot, **made, source=source)
+                written["properties"] = ObjectProperties(owner="o", attributes=attributes)
+            return CopyObject(**common, **place, **written, source=source)
         case 7:
-            return DeleteObject(**common, **spot, condition=made["condition"])
+            return DeleteObject(**common, **place, condition=written["condition"])
         case 8:
             return CreateUpload(
                 **common,
-                **spot,
+                **place,
                 upload=f"u{step:03}",
-                properties=made["properties"],
+                properties=written["properties"],
                 initiator="i",
             )
         case 9 | 10:
@@ -135,17 +141,17 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
                 **common, **upload, number=one + 1, source=source, start=start, length=length, etag="p"
             )
         case 13:
-            parts = db.execute("SELECT number, size FROM parts WHERE list = ?", (found[4],)).fetchall()
+            parts = db.execute("SELECT number, size FROM parts WHERE list = ?", (upload_row[4],)).fetchall()
             kept = [part for part in parts if part[0] != one] or parts
             return CompleteUpload(
                 **common,
                 **upload,
-                generation=found[3] - stale,
+                generation=upload_row[3] - stale,
                 parts=tuple((number, number) for number, _ in kept),
                 size=sum(size for _, size in kept),
                 etag="all",
                 checksum=Checksum(algorithm="CRC32", value="AAAAAA=="),
-                condition=made["condition"],
+                condition=written["condition"],
             )
         case 14:
             return AbortUpload(**common, **upload)
@@ -154,17 +160,17 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
             return ForgetGarbage(**common, blobs=(*garbage[: one + 1], "stranger", f"blob-{other}"))
         case 16:
             return (
-                SetQuota(**common, bucket=spot["bucket"], max_bytes=2500 * one, max_objects=other),
+                SetQuota(**common, bucket=place["bucket"], max_bytes=2500 * one, max_objects=other),
                 SetQuota(**common, owner="o", max_bytes=5000 * one),
                 SetQuota(**common, owner="o"),
-                CountUsage(**common, bucket=spot["bucket"]),
+                CountUsage(**common, bucket=place["bucket"]),
             )[one % 4]
         case 17 | 18:
             named = {"bucket": bucket, "key": key.decode(), "version": version or "null"}
             return DeleteObject(**common, **named, match={"seq": seq} if one % 2 else {})
         case 19:
             status = b"Suspended" if one % 3 == 0 else b"Enabled"
-            return PutBucketDocument(**common, bucket=spot["bucket"], name="versioning", body=status)
+            return PutBucketDocument(**common, bucket=place["bucket"], name="versioning", body=status)
         case 21 | 22:
             sizes = (size,) if one % 2 or size < 2 else (1, size - 1)
             return RekeyVersion(
@@ -185,12 +191,12 @@ def command_of(db: sqlite3.Connection, step: int, intent: Intent) -> Command:
                 FollowEvents(**common, sinks=("t", "s")),
                 FollowEvents(**common, sinks=()),
                 MoveCursor(**common, sink="s", seq=step),
-                PutBucketDocument(**common, bucket=spot["bucket"], name="tagging", body=b"x"),
-                PutBucketDocument(**common, bucket=spot["bucket"], name="acl", body=None),
+                PutBucketDocument(**common, bucket=place["bucket"], name="tagging", body=b"x"),
+                PutBucketDocument(**common, bucket=place["bucket"], name="acl", body=None),
                 PutObjectDocument(
-                    **common, **spot, version=None, name="tags" if other % 2 else "class", body=b"t"
+                    **common, **place, version=None, name="tags" if other % 2 else "class", body=b"t"
                 ),
-                PutObjectDocument(**common, **spot, version="v" if stale else "null", name="acl", body=b"a"),
+                PutObjectDocument(**common, **place, version="v" if stale else "null", name="acl", body=b"a"),
             )[one]
 
 
@@ -208,10 +214,10 @@ class Replica:
         self.state = State(connection)
         self.answers: list[Any] = []
 
-    def follow(self, wanted: list[Intent]) -> list[Command]:
+    def follow(self, actions: list[Intent]) -> list[Command]:
         """Run the prelude and then a command for each action. Returns the commands."""
         script: list[Command] = []
-        for step, intent in enumerate((*PRELUDE, *wanted), 1):
+        for step, intent in enumerate((*PRELUDE, *actions), 1):
             script.append(command_of(self.connection, step, intent))
             self.run(script[-1:])
         return script
@@ -226,6 +232,9 @@ class Replica:
                     self.answers.append((refused.reason, refused.detail))
             self.state.save()
             self.connection.execute("COMMIT")
+
+    def refusals(self) -> list[Reason]:
+        return [answer[0] for answer in self.answers if isinstance(answer, tuple)]
 
     def content(self) -> list[str]:
         return list(self.connection.iterdump())
@@ -243,4 +252,4 @@ VERSIONS = """
         GROUP BY bucket_id, key HAVING count(*) > 1
     UNION ALL SELECT 'since', key FROM versions JOIN newest USING (bucket_id, key)
         WHERE NOT versions.current AND (versions.since IS NULL) != (versions.seq = newest.seq)"""
-"""Whatever breaks an invariant of ``sqlite.apply.key_versions``."""
+"""Selects the keys that break an invariant of ``sqlite.apply.key_versions``."""

@@ -228,7 +228,7 @@ class ScriptedStore:
         return self.apply(BeginCopy, source=bucket, is_fork=is_fork, name=self.new_name())
 
     def finish_copy(self, target: int, rows: int = 100) -> int:
-        assert any(self.apply(CopyRows, target=target, rows=rows) for _ in range(100))
+        self._apply_until_finished(CopyRows, target=target, rows=rows)
         return target
 
     def snapshot(self, bucket: int) -> int:
@@ -239,7 +239,14 @@ class ScriptedStore:
 
     def drop(self, target: int) -> None:
         self.apply(DropBucket, target=target)
-        assert any(self.apply(DropRows, target=target, rows=1) for _ in range(100))
+        self._apply_until_finished(DropRows, target=target, rows=1)
+
+    def _apply_until_finished(self, kind: type[Command], **fields: Any) -> None:
+        for _ in range(100):
+            is_finished = self.apply(kind, **fields)
+            if is_finished:
+                return
+        raise AssertionError(f"{kind.__name__} does not finish")
 
     # --- reads ------------------------------------------------------------------------------------------
 
@@ -270,6 +277,10 @@ class ScriptedStore:
 
     def all_data(self) -> dict[Version, Data]:
         return {version: self.data(version) for version in self.versions()}
+
+    def data_in(self, bucket: int) -> list[Data]:
+        """The data of each version in a bucket, the oldest first."""
+        return [self.data(version) for version in self.versions() if version.bucket == bucket]
 
     def collect_garbage(self) -> set[str]:
         """Remove the garbage as upkeep does. Checks that exactly the used blobs remain, and returns them."""

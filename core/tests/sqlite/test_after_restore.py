@@ -15,7 +15,7 @@ from bleepstore.xml import job_shapes as shapes
 NOW = 1_800_000_000_000
 
 
-def request(**values):
+def job_request(**values):
     operation = shapes.JobOperation(s3_delete_object=shapes.S3DeleteObjectTaggingOperation())
     required = {"client_request_token": "t", "priority": 1, "role_arn": "r"}
     report = shapes.JobReport(enabled=False)
@@ -23,15 +23,18 @@ def request(**values):
 
 
 def add_job(database, status, **values):
+    """The job "j" has run 3 of its 10 tasks."""
     database.execute(
         "INSERT INTO jobs (id, owner, token, status, priority, created, total, done, tags, creator, request) "
         "VALUES ('j', '', '', ?, 0, 0, 10, 3, x'', '', ?)",
-        (status, request(**values)),
+        (status, job_request(**values)),
     )
 
 
-def job(database):
-    return database.execute("SELECT status, suspended, reason, request FROM jobs").fetchone()
+def job_row(database):
+    cursor = database.execute("SELECT status, suspended, reason, request FROM jobs")
+    cursor.row_factory = sqlite3.Row
+    return cursor.fetchone()
 
 
 def seq(database):
@@ -40,34 +43,60 @@ def seq(database):
 
 @pytest.mark.parametrize("status", ["Ready", "Active", "Paused", "Suspended"])
 def test_job_with_all_its_tasks_is_suspended(new_database, status):
-    add_job(database := new_database(), status)
+    database = new_database()
+    add_job(database, status)
     database.execute("UPDATE jobs SET suspended = 1")
-    assert after_restore(database, NOW).jobs == [WaitingJob("j", "S3DeleteObject", 7)]
-    assert job(database) == ("Suspended", 1 if status == "Suspended" else NOW, RESTORED, request())
+
+    precautions = after_restore(database, NOW)
+
+    assert precautions.jobs == [WaitingJob(id="j", operation="S3DeleteObject", left=7)]
+    job = job_row(database)
+    assert job["status"] == "Suspended"
+    assert job["suspended"] == (1 if status == "Suspended" else NOW)
+    assert job["reason"] == RESTORED
+    assert job["request"] == job_request()
 
 
 @pytest.mark.parametrize("status", ["New", "Preparing"])
 @pytest.mark.parametrize("required", [None, False, True])
 def test_job_that_lists_its_objects_requires_a_confirmation(new_database, status, required):
-    add_job(database := new_database(), status, confirmation_required=required)
-    for _ in range(2):
-        assert after_restore(database, NOW).jobs == [WaitingJob("j", "S3DeleteObject", None)]
-        assert job(database) == (status, None, RESTORED, request(confirmation_required=True))
+    database = new_database()
+    add_job(database, status, confirmation_required=required)
+
+    for _ in range(2):  # a second restore has the same result
+        precautions = after_restore(database, NOW)
+
+        assert precautions.jobs == [WaitingJob(id="j", operation="S3DeleteObject", left=None)]
+        job = job_row(database)
+        assert job["status"] == status
+        assert job["suspended"] is None
+        assert job["reason"] == RESTORED
+        assert job["request"] == job_request(confirmation_required=True)
 
 
 @pytest.mark.parametrize(
     ("status", "values"),
     [
-        ("Cancelling", {}),
-        ("Completing", {}),
-        ("Failing", {}),
-        ("Suspended", {"confirmation_required": True, "description": f"{DRY_RUN}delete"}),
+        pytest.param("Cancelling", {}, id="cancelling"),
+        pytest.param("Completing", {}, id="completing"),
+        pytest.param("Failing", {}, id="failing"),
+        pytest.param(
+            "Suspended", {"confirmation_required": True, "description": f"{DRY_RUN}delete"}, id="dry run"
+        ),
     ],
 )
 def test_job_that_runs_no_more_tasks_is_unchanged(new_database, status, values):
-    add_job(database := new_database(), status, **values)
-    assert [*after_restore(database, NOW).lines()] == []
-    assert job(database) == (status, None, "", request(**values))
+    database = new_database()
+    add_job(database, status, **values)
+
+    precautions = after_restore(database, NOW)
+
+    assert list(precautions.lines()) == []
+    job = job_row(database)
+    assert job["status"] == status
+    assert job["suspended"] is None
+    assert job["reason"] == ""
+    assert job["request"] == job_request(**values)
 
 
 def test_second_restore_is_ahead_of_a_busy_first_one(new_database):
@@ -95,15 +124,21 @@ def sequencers(database):
 @pytest.mark.parametrize("used", [65_537, 2**61])
 def test_sequencers_rise_across_restores_of_one_backup_at_any_rate(new_database, in_backup, used):
     sent = []
-    for restored in (None, NOW, NOW + 1):
-        (database := new_database()).execute("UPDATE state SET seq = ?", (in_backup,))
-        if restored is not None:
-            assert not after_restore(database, restored).is_clock_behind
+    # The original store sends two events, and so does each of two stores restored from its backup.
+    for restored_at in (None, NOW, NOW + 1):
+        database = new_database()
+        database.execute("UPDATE state SET seq = ?", (in_backup,))
+        if restored_at is not None:
+            precautions = after_restore(database, restored_at)
+            assert not precautions.is_clock_behind
         add_event(database)
-        add_event(database, used)
+        add_event(database, step=used)
         sent += sequencers(database)
-    assert sent == sorted({*sent}) == sorted(sent, key=lambda text: int(text, 16))
-    assert [*map(len, sent)] == [16, 16, 32, 32, 32, 32]
+
+    assert len(set(sent)) == len(sent)
+    assert sent == sorted(sent)
+    assert sent == sorted(sent, key=lambda sequencer: int(sequencer, 16))
+    assert [len(sequencer) for sequencer in sent] == [16, 16, 32, 32, 32, 32]
 
 
 def test_waiting_events_keep_their_sequencers_across_restores(new_database):
@@ -120,29 +155,39 @@ def test_waiting_events_keep_their_sequencers_across_restores(new_database):
 
 
 def test_sequence_number_that_would_overflow_is_refused(new_database):
-    (database := new_database()).execute("UPDATE state SET seq = ?", (2**63 - 1,))
+    database = new_database()
+    database.execute("UPDATE state SET seq = ?", (2**63 - 1,))
     with pytest.raises(sqlite3.DatabaseError, match="sequence number"):
         after_restore(database, NOW)
 
 
 def test_clock_that_is_behind_is_reported_and_the_number_still_rises(new_database):
-    after_restore(database := new_database(), NOW)
+    database = new_database()
+    after_restore(database, NOW)
     before = seq(database)
-    (line,) = after_restore(database, NOW - 1).lines()
+
+    precautions = after_restore(database, NOW - 1)
+
+    (line,) = precautions.lines()
     assert "Check the clock" in line
     assert seq(database) > before
 
 
 @pytest.mark.parametrize(("counted", "is_current"), [(5, True), (4, False)])
 def test_usage_is_counted_again_only_if_it_was_outdated(new_database, counted, is_current):
-    (database := new_database()).execute("UPDATE state SET seq = 5, counted = ?", (counted,))
+    database = new_database()
+    database.execute("UPDATE state SET seq = 5, counted = ?", (counted,))
     after_restore(database, NOW)
     assert database.execute("SELECT counted = seq FROM state").fetchone() == (is_current,)
 
 
-def test_database_without_the_tables_of_jobs_jumps_ahead(new_database):
-    (database := new_database()).executescript(
+def test_sequence_number_jumps_ahead_in_a_database_without_job_tables(new_database):
+    database = new_database()
+    database.executescript(
         "DROP TABLE jobs; DROP TABLE notes; DROP TABLE iam; ALTER TABLE state DROP COLUMN counted"
     )
-    assert after_restore(database, NOW).jobs == ()
+
+    precautions = after_restore(database, NOW)
+
+    assert precautions.jobs == ()
     assert seq(database) == NOW * 1000

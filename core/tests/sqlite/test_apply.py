@@ -11,6 +11,7 @@ import pytest
 from bleepstore.metadata import (
     Attributes,
     Committed,
+    Reason,
     Refused,
 )
 from bleepstore.metadata.codec import decode, encode
@@ -51,22 +52,22 @@ patient = settings(suppress_health_check=[HealthCheck.too_slow])
 @patient
 @given(intents, st.integers(2, 20))
 def test_same_commands_give_the_same_database(
-    new_database: NewDatabase, wanted: list[Intent], group: int
+    new_database: NewDatabase, actions: list[Intent], group: int
 ) -> None:
-    one = Replica(new_database())
-    two = Replica(new_database())
-    script = one.follow(wanted)
-    two.run([decode(encode(command)) for command in script], group=group)
-    assert one.answers == two.answers
-    assert one.content() == two.content()
+    original = Replica(new_database())
+    follower = Replica(new_database())
+    script = original.follow(actions)
+    follower.run([decode(encode(command)) for command in script], group=group)
+    assert original.answers == follower.answers
+    assert original.content() == follower.content()
 
 
 @pytest.mark.full
 @settings(patient, max_examples=rounds(60, 300))
 @given(intents)
-def test_every_name_of_a_blob_is_counted(new_database: NewDatabase, wanted: list[Intent]) -> None:
+def test_every_reference_to_a_blob_is_counted(new_database: NewDatabase, actions: list[Intent]) -> None:
     replica = Replica(new_database())
-    for step, intent in enumerate((*PRELUDE, *wanted), 1):
+    for step, intent in enumerate((*PRELUDE, *actions), 1):
         replica.run([command_of(replica.connection, step, intent)])
         check_blobs(replica.connection)
 
@@ -74,21 +75,25 @@ def test_every_name_of_a_blob_is_counted(new_database: NewDatabase, wanted: list
 @pytest.mark.full
 @patient
 @given(intents, st.integers(1, 20))
-def test_counts_are_those_of_the_rows(new_database: NewDatabase, wanted: list[Intent], group: int) -> None:
-    """However commands are grouped. Quotas are checked against these counts."""
+def test_usage_counters_equal_a_count_of_the_rows(
+    new_database: NewDatabase, actions: list[Intent], group: int
+) -> None:
+    """This holds for any grouping of the commands. Quotas are checked against these counters."""
+    script = Replica(new_database()).follow(actions)
     connection = new_database()
     replica = Replica(connection)
-    replica.run(Replica(new_database()).follow(wanted), group=group)
+
+    replica.run(script, group=group)
+
     for bucket, owner in connection.execute("SELECT id, owner FROM buckets").fetchall():
         values = {**usage_values(owner, bucket), "limit": -1}
-        assert (
-            connection.execute(USAGE, values).fetchone()[:4] == connection.execute(COUNT, values).fetchone()
-        )
+        recorded_usage = connection.execute(USAGE, values).fetchone()[:4]
+        counted_usage = connection.execute(COUNT, values).fetchone()
+        assert recorded_usage == counted_usage
         if replica.state.usage.counts_overhead(bucket):
-            assert (
-                connection.execute(OVERHEAD, values).fetchone()[0]
-                == (connection.execute(COUNT_OVERHEAD, values).fetchone()[0])
-            )
+            recorded_overhead = connection.execute(OVERHEAD, values).fetchone()[0]
+            counted_overhead = connection.execute(COUNT_OVERHEAD, values).fetchone()[0]
+            assert recorded_overhead == counted_overhead
         else:
             assert not connection.execute("SELECT 1 FROM overhead WHERE bucket_id = ?", (bucket,)).fetchone()
 
@@ -96,9 +101,9 @@ def test_counts_are_those_of_the_rows(new_database: NewDatabase, wanted: list[In
 @pytest.mark.ci
 @patient
 @given(intents)
-def test_refused_commands_change_nothing(new_database: NewDatabase, wanted: list[Intent]) -> None:
+def test_refused_commands_change_nothing(new_database: NewDatabase, actions: list[Intent]) -> None:
     replica = Replica(new_database())
-    for step, intent in enumerate(wanted, 1):
+    for step, intent in enumerate(actions, 1):
         command = command_of(replica.connection, step, intent)
         before = replica.connection.serialize()
         replica.run([command])
@@ -109,25 +114,25 @@ def test_refused_commands_change_nothing(new_database: NewDatabase, wanted: list
 @pytest.mark.full
 @patient
 @given(intents)
-def test_database_read_again_after_a_rollback_goes_on_the_same(
-    new_database: NewDatabase, wanted: list[Intent]
+def test_state_that_is_loaded_after_a_rollback_gives_the_same_database(
+    new_database: NewDatabase, actions: list[Intent]
 ) -> None:
-    one = Replica(new_database())
-    two = Replica(new_database())
-    for command in one.follow(wanted):
-        two.connection.execute("BEGIN IMMEDIATE")
+    original = Replica(new_database())
+    follower = Replica(new_database())
+    for command in original.follow(actions):
+        follower.connection.execute("BEGIN IMMEDIATE")
         with contextlib.suppress(Refused):
-            two.state.apply(command)
-        two.connection.execute("ROLLBACK")
-        two.state.load()
-        two.run([command])
-    assert one.content() == two.content()
+            follower.state.apply(command)
+        follower.connection.execute("ROLLBACK")
+        follower.state.load()
+        follower.run([command])
+    assert original.content() == follower.content()
 
 
 def check_blobs(db: sqlite3.Connection) -> None:
     """Check the reference counts of all blobs against a full count, and all checksums."""
     assert find_damaged_rows(db) == []
-    names = Counter(
+    references = Counter(
         blob
         for (blob,) in db.execute(
             "SELECT blob FROM current WHERE blob IS NOT NULL UNION ALL SELECT blob FROM segments "
@@ -135,23 +140,23 @@ def check_blobs(db: sqlite3.Connection) -> None:
         )
     )
     shared = dict(db.execute("SELECT id, refs FROM blobs"))
-    assert shared == {blob: count for blob, count in names.items() if count > 1}
+    assert shared == {blob: count for blob, count in references.items() if count > 1}
     garbage = [blob for (blob,) in db.execute("SELECT blob FROM garbage")]
     assert len(garbage) == len(set(garbage))
-    assert names.keys().isdisjoint(garbage)
+    assert references.keys().isdisjoint(garbage)
     inline = {blob for (blob,) in db.execute("SELECT blob FROM inline")}
-    named_inline = {
+    used_inline = {
         blob
         for (blob,) in db.execute(
             "SELECT blob FROM current WHERE inline UNION SELECT blob FROM segments WHERE inline "
             "UNION SELECT blob FROM history WHERE inline"
         )
     }
-    assert named_inline <= inline <= named_inline | set(garbage)
-    lists = {n for (n,) in db.execute("SELECT list FROM segments UNION SELECT list FROM parts")}
+    assert used_inline <= inline <= used_inline | set(garbage)
+    lists = {number for (number,) in db.execute("SELECT list FROM segments UNION SELECT list FROM parts")}
     owned = {
-        n
-        for (n,) in db.execute(
+        number
+        for (number,) in db.execute(
             "SELECT segments FROM current WHERE segments IS NOT NULL "
             "UNION SELECT segments FROM history WHERE segments IS NOT NULL "
             "UNION SELECT segments FROM uploads WHERE completed IS NULL"
@@ -163,9 +168,10 @@ def check_blobs(db: sqlite3.Connection) -> None:
 @pytest.mark.full
 @patient
 @given(intents)
-def test_versions_are_in_the_table_where_they_belong(new_database: NewDatabase, wanted: list[Intent]) -> None:
+def test_each_version_is_in_the_right_table(new_database: NewDatabase, actions: list[Intent]) -> None:
     replica = Replica(new_database())
-    for step, intent in enumerate((*PRELUDE, Intent(19, 0, 1, 0, False), *wanted), 1):
+    enable_versioning = Intent(kind=19, key=0, one=1, other=0, stale=False)
+    for step, intent in enumerate((*PRELUDE, enable_versioning, *actions), 1):
         replica.run([command_of(replica.connection, step, intent)])
         assert replica.connection.execute(VERSIONS).fetchall() == []
 
@@ -189,24 +195,37 @@ def test_apply_reads_no_clock_and_no_random_number(
             functions.add(name)
         return sqlite3.SQLITE_OK
 
-    scripts = script_of_everything(), script_of_job(), script_of_rehearsal(), script_of_fork()
-    scripts += (script_of_file_rename(),)
+    scripts = [
+        script_of_everything(),
+        script_of_job(),
+        script_of_rehearsal(),
+        script_of_fork(),
+        script_of_file_rename(),
+    ]
     for script in scripts:
         connection = new_database()
         connection.set_authorizer(authorize)
         replica = Replica(connection)
         replica.run(script)
-        assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
-    assert {type(command) for script in scripts for command in script} == set(APPLY) - {Shrink, FillChecksums}
+        assert replica.refusals() == []
+
+    applied_kinds = {type(command) for script in scripts for command in script}
+    assert applied_kinds == set(APPLY) - {Shrink, FillChecksums}
     aggregates = {"sum", "max", "min", "count", "total"}
-    functions -= {"seal", "changes", "rtrim", "char"}  # for the checksums of rows
-    assert functions <= aggregates | {"coalesce", "iif", "json_extract", "json_valid", "length", "glob"}
+    scalars = {"coalesce", "iif", "json_extract", "json_valid", "length", "glob"}
+    for_checksums = {"seal", "changes", "rtrim", "char"}
+    assert functions <= aggregates | scalars | for_checksums
 
 
-def test_restores_need_the_mark(new_database: NewDatabase) -> None:
+def test_restore_commands_are_refused_unless_the_store_is_marked_for_tests(new_database: NewDatabase) -> None:
     replica = Replica(new_database())
-    replica.run(script_of_rehearsal()[1:-1])
-    assert [reason.name for reason, _ in replica.answers[-2:]] == ["NOT_FOR_TESTS"] * 2
+    _mark_for_tests, *setup, start_restore, settle_restores, _set_dialect = script_of_rehearsal()
+    replica.run(setup)
+    replica.answers.clear()
+
+    replica.run([start_restore, settle_restores])
+
+    assert replica.refusals() == [Reason.NOT_FOR_TESTS, Reason.NOT_FOR_TESTS]
 
 
 def test_deleted_objects_and_buckets_leave_no_rows(new_database: NewDatabase) -> None:
@@ -229,15 +248,20 @@ def test_deleted_objects_and_buckets_leave_no_rows(new_database: NewDatabase) ->
         "annotations",
         "annotation_garbage",
         "usage",
+        "garbage",
     ):
         assert replica.connection.execute(f"SELECT * FROM {table}").fetchall() == [], table
-    assert replica.connection.execute("SELECT * FROM garbage").fetchall() == []
 
 
 @pytest.mark.ci
 @pytest.mark.parametrize(
     ("uploads", "parts", "completed"),
-    [(3000, 0, False), (3000, 0, True), (30, 1000, False), (1, 10_000, False)],
+    [
+        pytest.param(3000, 0, False, id="many open uploads"),
+        pytest.param(3000, 0, True, id="many completed uploads"),
+        pytest.param(30, 1000, False, id="many large uploads"),
+        pytest.param(1, 10_000, False, id="one huge upload"),
+    ],
 )
 def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
     new_database: NewDatabase, uploads: int, parts: int, completed: bool
@@ -256,12 +280,14 @@ def test_bucket_with_many_uploads_is_deleted_in_short_transactions(
         "INSERT INTO parts VALUES (?, ?, 1, 'e', 1, NULL)",
         [(100 + upload, part) for upload in range(uploads) for part in range(parts)],
     )
+
     before = connection.total_changes
     replica.run([DeleteBucket(id="2", at=2, bucket=1)])
     assert connection.total_changes - before < 2400  # with their checksums
+
     while left := connection.execute("SELECT id FROM uploads LIMIT 500").fetchall():
         for (upload,) in left:
             replica.run([AbortUpload(id="3", at=3, bucket=1, key="k", upload=upload)])
     for table in ("uploads", "parts", "deleted_buckets"):
         assert connection.execute(f"SELECT * FROM {table}").fetchall() == [], table
-    assert not [answer for answer in replica.answers if isinstance(answer, tuple)]
+    assert replica.refusals() == []

@@ -420,6 +420,7 @@ def test_command_fails_if_a_statement_misses_checked_rows(ignored_statement, com
 def test_deletion_of_a_list_fails_if_it_misses_a_row():
     with filled_store().rolled_back() as store:
         store.damage(Rows("parts", where="number = 2"), "lost")
+
         with pytest.raises(sqlite3.DatabaseError, check=is_damage):
             delete_all(store.db, "parts", store.multipart_list)
 

@@ -380,6 +380,7 @@ async def test_damaged_inline_bytes_are_not_returned(open_copy, damage):
 
         store.rows(damage)
         engine = open_copy(store)
+
     for version in (None, "null"):
         with pytest.raises(Damaged):
             await engine.object("plain", "inline", version, data=True)

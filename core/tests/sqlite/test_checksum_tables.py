@@ -11,42 +11,53 @@ from bleepstore.sqlite.salvaging.table_shapes import table_shapes
 SPECIFICATION = Path(__file__).parents[3] / "specs" / "row-checksums.md"
 
 
-def types_of(database, table):
+def column_types(database, table):
     return dict(database.execute("SELECT name, type FROM pragma_table_info(?)", (table,)))
+
+
+def exempt_tables():
+    """The names in the first column of the specification's table "without checksums"."""
+    _, _, text = SPECIFICATION.read_text().partition("| without checksums |")
+    table, _, _ = text.partition("\n\n")
+    names = set()
+    for row in table.splitlines()[2:]:
+        first_cell = row.split("|")[1]
+        names.update(re.findall(r"`(\w+)`", first_cell))
+    return names
 
 
 def test_each_table_has_checksums_or_is_listed_as_exempt(new_database):
     names = new_database().execute("SELECT name FROM sqlite_master WHERE type = 'table'")
     tables = {name for (name,) in names if "seal" not in name}
-    rows = (
-        SPECIFICATION.read_text().partition("| without checksums |")[2].partition("\n\n")[0].splitlines()[2:]
-    )
-    exempt = {name for row in rows for name in re.findall(r"`(\w+)`", row.split("|")[1])}
-    assert tables - CHECKSUMMED.keys() == exempt - {"usage"}
+    # The table "usage" is listed because some of its columns have no checksum.
+    assert tables - CHECKSUMMED.keys() == exempt_tables() - {"usage"}
 
 
 def test_checksums_cover_all_columns_except_the_counters_of_usage(new_database):
     database = new_database()
     for table, covered in CHECKSUMMED.items():
         counters = {"objects", "bytes", "parts", "part_bytes"} if table == "usage" else set()
-        assert set(covered.columns.split(", ")) == types_of(database, table).keys() - counters, table
+        assert set(covered.columns.split(", ")) == column_types(database, table).keys() - counters, table
     assert CHECKSUMMED["current"].columns == OBJECT_COLUMNS.replace("c.", "")
 
 
 def test_keys_of_checksums_have_the_types_of_their_tables(new_database):
-    begin_checksums(database := new_database())
+    database = new_database()
+    begin_checksums(database)
     for table in CHECKSUMMED:
-        keys = types_of(database, f"{table}_seals").items() - {("seal", "INTEGER"), ("mark", "TEXT")}
-        assert keys <= types_of(database, table).items(), table
+        keys = column_types(database, f"{table}_seals").items() - {("seal", "INTEGER"), ("mark", "TEXT")}
+        assert keys <= column_types(database, table).items(), table
 
 
-def test_salvage_of_an_older_release_takes_no_checksum_for_a_row(new_database):
-    begin_checksums(database := new_database())
+def test_salvage_of_an_older_release_mistakes_no_checksum_for_a_row(new_database):
+    database = new_database()
+    begin_checksums(database)
     samples = {"INTEGER": 2, "TEXT": bytearray(b"a"), "BLOB": b"a"}
     shapes = [shape for name, shape in table_shapes().items() if "seal" not in name]
     for table in CHECKSUMMED:
-        record = [samples[kind] for kind in types_of(database, f"{table}_seals").values()]
-        assert [shape.name for shape in shapes if shape.row(record, 1, exact=True)] == [], table
+        record = [samples[kind] for kind in column_types(database, f"{table}_seals").values()]
+        matching_tables = [shape.name for shape in shapes if shape.row(record, 1, exact=True)]
+        assert matching_tables == [], table
 
 
 def test_checksum_of_a_row_is_the_same_in_each_python():
@@ -62,7 +73,8 @@ def test_form_of_the_checksums_is_that_of_release_0_6(new_database):
 
 
 def test_text_with_nul_fits_the_checksum_that_sql_gives_it(new_database):
-    begin_checksums(database := new_database())
+    database = new_database()
+    begin_checksums(database)
     (stored,) = database.execute("SELECT seal(1, ?)", ("a\0b",)).fetchone()
     assert fits((1, "a\0b"), stored)
     assert not fits((1, "c\0b"), stored)

@@ -1,4 +1,4 @@
-"""Claims admit one process if locks exclude nobody."""
+"""If file locks do not work, claim files admit only one process."""
 
 import fcntl
 import os
@@ -13,6 +13,7 @@ from tests.support.waiting import PATIENCE, wait_for
 
 @pytest.fixture
 def lock(tmp_path, monkeypatch):
+    """A lock file on a file system where ``flock`` does nothing."""
     monkeypatch.setattr(fcntl, "flock", lambda *_: None)
     monkeypatch.setattr(claims, "HEARTBEAT", 0.01)
     (tmp_path / "lock").touch()
@@ -42,10 +43,13 @@ def test_claim_from_another_container_counts_while_it_changes(lock, monkeypatch)
         check_unclaimed(lock)
 
 
-@pytest.mark.parametrize("content", ["another-container 1 5 7\n", "", "\0\0\0"])
+@pytest.mark.parametrize(
+    "content", ["another-container 1 5 7\n", "", "\0\0\0"], ids=["valid", "empty", "zeros"]
+)
 def test_silent_claim_is_removed(lock, monkeypatch, content):
     monkeypatch.setattr(claims, "SILENCE", 0.02)
-    (dead := lock.with_name(".lock-claim-dead")).write_text(content)
+    dead = lock.with_name(".lock-claim-dead")
+    dead.write_text(content)
     with claimed(lock):
         assert not dead.exists()
 
@@ -58,4 +62,9 @@ def test_process_that_lost_its_claim_during_a_pause_ends(lock, monkeypatch):
         own.unlink()
         wait_for(own.exists, "a new claim, because no other process has one")
         assert not ended.is_set()
-        wait_for(lambda: own.rename(lock.with_name(".lock-claim-other")) and ended.wait(0.5), "the end")
+
+        def ends_after_a_takeover():
+            own.rename(lock.with_name(".lock-claim-other"))
+            return ended.wait(0.5)
+
+        wait_for(ends_after_a_takeover, "the end")

@@ -11,12 +11,14 @@ from bleepstore.sqlite.command_queue import GROUP, CommandQueue, weight
 
 pytestmark = pytest.mark.anyio
 
-COUNT = 4 * GROUP
+CAPACITY = 4 * GROUP
 
 
-class Recording(CommandQueue):
+class RecordingQueue(CommandQueue):
+    """Holds CAPACITY commands, and records the ids of each group that it runs."""
+
     def __init__(self):
-        super().__init__(COUNT * weight(Barrier(id="", at=0)))
+        super().__init__(CAPACITY * weight(Barrier(id="", at=0)))
         self.groups = []
         self.start()
 
@@ -31,19 +33,26 @@ class Recording(CommandQueue):
 
 
 async def test_other_account_is_accepted_by_a_full_queue_and_is_in_the_next_group():
-    queue = Recording()
-    names = [f"{number}" for number in range(COUNT)]
+    queue = RecordingQueue()
+    names = [f"{number}" for number in range(CAPACITY)]
     answers = [queue.submit_as("busy", name) for name in names]
     with pytest.raises(MetadataBusy):
         queue.submit_as("busy", "too many")
+
     await asyncio.gather(*answers, queue.submit_as("other", "other"))
+
     assert queue.groups[0][-1] == "other"
-    assert [name for group in queue.groups for name in group if name != "other"] == names
+    busy_names = [name for group in queue.groups for name in group if name != "other"]
+    assert busy_names == names
 
 
 async def test_barriers_and_commands_of_the_server_overtake_nothing():
-    queue = Recording()
-    answers = [queue.submit_as("busy", "busy") for _ in range(COUNT - 10)]
-    answers += [queue.submit_as("", "server"), queue.submit_as("other", "", Barrier(id="barrier", at=0))]
-    await asyncio.gather(*answers, queue.submit_as("other", "later"))
+    queue = RecordingQueue()
+    answers = [queue.submit_as("busy", "busy") for _ in range(CAPACITY - 10)]
+
+    answers.append(queue.submit_as("", "server"))
+    answers.append(queue.submit_as("other", "", Barrier(id="barrier", at=0)))
+    answers.append(queue.submit_as("other", "later"))
+    await asyncio.gather(*answers)
+
     assert queue.groups[-1][-3:] == ["server", "barrier", "later"]

@@ -109,8 +109,10 @@ class Model:
             self.apply(command)
         for step in range(steps):
             before = self.promised_objects()
-            self.apply(command := self.new.next())
-            if (after := self.promised_objects()) > before and not isinstance(command, AdoptObject):
+            command = self.new.next()
+            self.apply(command)
+            after = self.promised_objects()
+            if after > before and not isinstance(command, AdoptObject):
                 quota = self.column("SELECT max_objects FROM usage WHERE bucket_id = 0")
                 assert all(limit is None or after <= limit for limit in quota)
             if step % 10 == 0:
@@ -120,7 +122,8 @@ class Model:
 
     def apply(self, command):
         self.script.append(command)
-        self.results.append(result := result_of(self.state, command))
+        result = result_of(self.state, command)
+        self.results.append(result)
         self.state.save()
         if not isinstance(result, tuple):
             self.record(command, result)
@@ -139,7 +142,8 @@ class Model:
             case DropBucket() if self.state.facts(command.target).name.startswith("@"):
                 self.expected.pop(command.target, None)
             case RekeyVersion() | RekeyAnnotation() if command.bucket in self.expected:
-                if rekeyed := self.objects(command.bucket).get(key := command.key.encode()):
+                key = command.key.encode()
+                if rekeyed := self.objects(command.bucket).get(key):
                     self.expected[command.bucket][key] = rekeyed
             case ForgetGarbage():
                 self.files -= set(command.blobs)
@@ -165,7 +169,10 @@ class Model:
             self.check_copy(target)
         for target, reserved in self.db.execute("SELECT target, objects FROM bucket_copies").fetchall():
             missing = self.missing_objects(target)
-            assert reserved == missing if target in self.without_versions else reserved >= missing
+            if target in self.without_versions:
+                assert reserved == missing
+            else:
+                assert reserved >= missing
         query = "SELECT key FROM copied_keys LEFT JOIN bucket_copies USING (target)"
         assert self.column(f"{query} WHERE cursor IS NULL OR key <= cursor") == []
         assert self.column(VERSIONS) == []
@@ -202,9 +209,8 @@ class Model:
             values = {**usage_values(OWNER, bucket), "limit": -1}
             assert self.db.execute(USAGE, values).fetchone()[:4] == self.db.execute(COUNT, values).fetchone()
             if self.state.usage.counts_overhead(bucket):
-                recorded, counted = (
-                    self.db.execute(q, values).fetchone() for q in (OVERHEAD, COUNT_OVERHEAD)
-                )
+                recorded = self.db.execute(OVERHEAD, values).fetchone()
+                counted = self.db.execute(COUNT_OVERHEAD, values).fetchone()
                 assert recorded[0] == counted[0]
 
     def delete_all(self):
@@ -215,7 +221,8 @@ class Model:
             return self.db.execute(query).fetchall()
 
         for target in self.column("SELECT target FROM bucket_copies"):
-            assert self.apply(CopyRows(**stamp(), target=target, rows=1000)) is True
+            is_finished = self.apply(CopyRows(**stamp(), target=target, rows=1000))
+            assert is_finished is True
         for bucket, key in rows("SELECT bucket_id, key FROM intents"):
             self.apply(Release(**stamp(), bucket=bucket, key=key.decode(), reservation="r"))
         query = " UNION ALL ".join(
@@ -229,7 +236,8 @@ class Model:
         for bucket in self.column("SELECT id FROM buckets ORDER BY id DESC"):
             self.apply(DropBucket(**stamp(), target=bucket))
             if self.apply(DropRows(**stamp(), target=bucket, rows=1000)) is not True:
-                assert self.apply(DeleteBucket(**stamp(), bucket=bucket)) is None
+                refusal = self.apply(DeleteBucket(**stamp(), bucket=bucket))
+                assert refusal is None
         while self.column("SELECT 1 FROM annotation_garbage"):
             self.apply(PurgeAnnotations(**stamp()))
         self.apply(ForgetGarbage(**stamp(), blobs=tuple(self.column("SELECT blob FROM garbage"))))
@@ -250,10 +258,17 @@ def seeds(count):
 
 def test_model_has_every_command_that_names_a_bucket_or_a_key():
     """Add a new command to ``copy_histories.py``. If it changes objects, also add it to CHANGE_ROWS."""
-    names = {kind: {field.name: field.type for field in fields(kind)} for kind in APPLY}
-    with_key = {kind for kind in APPLY if names[kind].get("key") == "str" or "command" in names[kind]}
+    with_key = set()
+    with_bucket = set()
+    for kind in APPLY:
+        field_types = {field.name: field.type for field in fields(kind)}
+        if field_types.get("key") == "str" or "command" in field_types:
+            with_key.add(kind)
+        if "bucket" in field_types:
+            with_bucket.add(kind)
+
     assert with_key - set(MAKERS) == set()
-    assert {kind for kind in APPLY if "bucket" in names[kind]} - set(MAKERS) == WITHOUT_OBJECTS
+    assert with_bucket - set(MAKERS) == WITHOUT_OBJECTS
 
 
 @pytest.mark.parametrize("seed", seeds(rounds(10, 100)))
@@ -261,7 +276,8 @@ def test_copies_and_counts_are_exact_and_no_blob_outlives_its_last_holder(new_da
     model = Model(new_database(), seed).run()
     model.delete_all()
     assert model.files == set()
-    assert [table for table in _EMPTY_AT_THE_END if model.column(f"SELECT * FROM {table}")] == []
+    for table in _EMPTY_AT_THE_END:
+        assert model.column(f"SELECT * FROM {table}") == [], table
 
 
 @pytest.mark.parametrize("seed", seeds(rounds(5, 30)))
@@ -277,7 +293,8 @@ def test_node_with_rollbacks_and_restarts_gets_the_same_database(new_database, s
             result_of(state, command)
             db.execute("ROLLBACK")
             state.load()
-        state = State(db) if chance.random() < 0.3 else state
+        if chance.random() < 0.3:
+            state = State(db)  # a restart
         results.append(result_of(state, decode(encode(command))))
         state.save()
     assert results == model.results

@@ -17,10 +17,11 @@ FILES = ("metadata.db", "metadata.db-wal", "metadata.db-shm")
 
 @pytest.fixture
 async def killed(start_engine: Any, tmp_path: Path) -> Path:
-    """The files of a store whose server was killed, with permissions for everybody, in a folder like that."""
+    """A folder with the files of a store whose server was killed. All users may read it and its files."""
     engine = await start_engine()
     store = store_of(engine)
-    await store.put(await store.make_bucket(), "key", data=b"small")
+    bucket = await store.make_bucket()
+    await store.put(bucket, "key", data=b"small")
     folder = tmp_path / "killed"
     folder.mkdir()
     folder.chmod(0o755)
@@ -34,13 +35,12 @@ def modes(folder: Path) -> list[int]:
     return [stat.S_IMODE((folder / name).stat().st_mode) for name in FILES]
 
 
-async def test_start_takes_the_rights_of_others_from_an_older_database_and_its_log(
-    start_engine: Any, killed: Path
-) -> None:
+async def test_start_makes_an_older_database_and_its_log_private(start_engine: Any, killed: Path) -> None:
     engine = await start_engine(killed / "metadata.db")
     assert modes(killed) == [0o600] * 3
     assert stat.S_IMODE(killed.stat().st_mode) == 0o755
-    assert (await engine.object("bucket", "key"))[1].size == 5
+    _, record = await engine.object("bucket", "key")
+    assert record.size == 5
 
 
 async def test_file_of_another_user_keeps_its_mode(
@@ -58,4 +58,5 @@ async def test_mode_that_cannot_be_changed_does_not_stop_a_start(
         raise PermissionError
 
     monkeypatch.setattr(Path, "chmod", refuse)
-    assert (await start_engine(killed / "metadata.db")).is_writer
+    engine = await start_engine(killed / "metadata.db")
+    assert engine.is_writer

@@ -19,17 +19,21 @@ def original(tmp_path_factory):
 
 
 @pytest.fixture
-def changed(original, tmp_path):
-    def changed(script):
-        (path := tmp_path / "metadata.db").write_bytes(original)
+def database_after(original, tmp_path):
+    """Returns a function that runs a script on a new database, and returns the path of this database."""
+
+    def database_after(script):
+        path = tmp_path / "metadata.db"
+        path.write_bytes(original)
         with contextlib.closing(sqlite3.connect(path)) as database:
             database.executescript(f"PRAGMA synchronous = OFF; BEGIN; {script}; COMMIT")
         return path
 
-    return changed
+    return database_after
 
 
 def rewrite(name, old, new):
+    """A script that replaces text in the stored definition of a table or an index."""
     statement = f"UPDATE sqlite_master SET sql = replace(sql, '{old}', '{new}') WHERE name = '{name}'"
     return f"PRAGMA writable_schema = ON; {statement}"
 
@@ -37,24 +41,61 @@ def rewrite(name, old, new):
 @pytest.mark.parametrize(
     ("script", "named"),
     [
-        ("CREATE TRIGGER t AFTER UPDATE ON state BEGIN DELETE FROM iam; END", "the trigger t"),
-        ("CREATE TRIGGER state AFTER UPDATE ON state BEGIN SELECT 1; END", "a changed trigger state"),
-        (f"CREATE VIEW v AS {ENDLESS}", "the view v"),
-        (f"DROP TABLE iam; CREATE VIEW IAM AS {ENDLESS}", "a changed view IAM"),
-        ("CREATE INDEX i ON current (zeroblob(size))", "the index i"),
-        ("CREATE INDEX i ON current (size) WHERE size > 1", "the index i"),
-        ("CREATE UNIQUE INDEX i ON current (size)", "the index i"),
-        ("CREATE TABLE json_each (value)", "the table json_each"),
-        ("CREATE TABLE t (a CHECK (a > 1))", "the table t"),
-        ("ALTER TABLE garbage ADD COLUMN more AS (zeroblob(seq))", "a changed table garbage"),
-        (rewrite("garbage", "handle  TEXT", "handle TEXT DEFAULT (char(47))"), "a changed table garbage"),
-        (rewrite("notes", "value  TEXT NOT NULL", "value TEXT"), "a changed table notes"),
-        (rewrite("garbage_by_blob", "(blob)", "(upper(blob))"), "a changed index garbage_by_blob"),
+        pytest.param(
+            "CREATE TRIGGER t AFTER UPDATE ON state BEGIN DELETE FROM iam; END", "the trigger t", id="trigger"
+        ),
+        pytest.param(
+            "CREATE TRIGGER state AFTER UPDATE ON state BEGIN SELECT 1; END",
+            "a changed trigger state",
+            id="trigger named like a table",
+        ),
+        pytest.param(f"CREATE VIEW v AS {ENDLESS}", "the view v", id="view"),
+        pytest.param(
+            f"DROP TABLE iam; CREATE VIEW IAM AS {ENDLESS}",
+            "a changed view IAM",
+            id="view instead of a table",
+        ),
+        pytest.param(
+            "CREATE INDEX i ON current (zeroblob(size))", "the index i", id="index of an expression"
+        ),
+        pytest.param("CREATE INDEX i ON current (size) WHERE size > 1", "the index i", id="partial index"),
+        pytest.param("CREATE UNIQUE INDEX i ON current (size)", "the index i", id="unique index"),
+        pytest.param(
+            "CREATE TABLE json_each (value)", "the table json_each", id="table named like a function"
+        ),
+        pytest.param("CREATE TABLE t (a CHECK (a > 1))", "the table t", id="check constraint"),
+        pytest.param(
+            "ALTER TABLE garbage ADD COLUMN more AS (zeroblob(seq))",
+            "a changed table garbage",
+            id="generated column",
+        ),
+        pytest.param(
+            rewrite("garbage", "handle  TEXT", "handle TEXT DEFAULT (char(47))"),
+            "a changed table garbage",
+            id="computed default",
+        ),
+        pytest.param(
+            rewrite("notes", "value  TEXT NOT NULL", "value TEXT"),
+            "a changed table notes",
+            id="missing constraint",
+        ),
+        pytest.param(
+            rewrite("garbage_by_blob", "(blob)", "(upper(blob))"),
+            "a changed index garbage_by_blob",
+            id="changed index",
+        ),
     ],
 )
-def test_schema_with_code_is_refused(changed, script, named):
-    with pytest.raises(MetadataFailed, match=f"metadata.db: has {named}, which .* `bleepstore salvage"):
-        check_schema(changed(script))
+def test_schema_with_code_is_refused(database_after, script, named):
+    path = database_after(script)
+
+    with pytest.raises(MetadataFailed) as raised:
+        check_schema(path)
+
+    message = str(raised.value)
+    assert message.startswith(f"{path}: ")
+    assert f"has {named}," in message
+    assert "bleepstore salvage" in message
 
 
 @pytest.mark.parametrize(
@@ -69,28 +110,42 @@ def test_schema_with_code_is_refused(changed, script, named):
         ),
     ],
 )
-def test_huge_schema_is_refused(changed, script):
-    with pytest.raises(MetadataFailed, match="has a larger schema than any release"):
-        check_schema(changed(script))
+def test_huge_schema_is_refused(database_after, script):
+    path = database_after(script)
+    with pytest.raises(MetadataFailed, match="larger schema"):
+        check_schema(path)
 
 
-def test_column_of_a_later_release_is_accepted(changed):
-    assert check_schema(changed("ALTER TABLE events ADD COLUMN later INTEGER NOT NULL DEFAULT 0")) == ()
+def test_column_of_a_later_release_is_accepted(database_after):
+    path = database_after("ALTER TABLE events ADD COLUMN later INTEGER NOT NULL DEFAULT 0")
+    assert check_schema(path) == ()
 
 
-def test_damaged_schema_is_left_to_the_check_for_damage(changed):
-    assert check_schema(changed(rewrite("notes", "CREATE TABLE", "CREATE TABEL"))) == ()
+def test_damaged_schema_is_left_to_the_check_for_damage(database_after):
+    path = database_after(rewrite("notes", "CREATE TABLE", "CREATE TABEL"))
+    assert check_schema(path) == ()
 
 
-@pytest.mark.parametrize(("level", "left"), [(FEATURE_LEVEL, 0), (FEATURE_LEVEL + 1, 3)])
-def test_plain_tables_and_indexes_are_dropped_unless_a_newer_release_needs_them(changed, level, left):
-    path = changed(
+@pytest.mark.parametrize(
+    ("level", "left"),
+    [
+        pytest.param(FEATURE_LEVEL, 0, id="this release"),
+        pytest.param(FEATURE_LEVEL + 1, 3, id="newer release"),
+    ],
+)
+def test_plain_tables_and_indexes_are_dropped_unless_a_newer_release_needs_them(database_after, level, left):
+    path = database_after(
         "CREATE TABLE later (id TEXT NOT NULL, n INTEGER, PRIMARY KEY (id, n DESC)) WITHOUT ROWID; "
         f"CREATE INDEX by_size ON current (size); ANALYZE state; UPDATE state SET feature_level = {level}; "
         "DROP TABLE IF EXISTS sqlite_stat4"
     )
     foreign = check_schema(path)
-    assert [*map(str, foreign)] == ["the table later", "the index by_size", "the table sqlite_stat1"]
+    assert [str(item) for item in foreign] == [
+        "the table later",
+        "the index by_size",
+        "the table sqlite_stat1",
+    ]
     with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as database:
-        assert len(drop_objects(database, foreign)) == 3 - left
+        dropped = drop_objects(database, foreign)
+        assert len(dropped) == 3 - left
         assert len(foreign_objects(database)) == left

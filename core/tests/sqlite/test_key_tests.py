@@ -9,6 +9,8 @@ from bleepstore.sqlite.key_tests import KeyTests
 
 
 class Service(KeyProvider):
+    """Unwraps only b"good", and fails the first ``failures`` calls of ``unwrap``."""
+
     def __init__(self, failures):
         self.failures = failures
 
@@ -28,9 +30,17 @@ class Service(KeyProvider):
 @pytest.mark.anyio
 @pytest.mark.parametrize(
     ("wrapped", "failures", "state"),
-    [(b"good", 0, "intact"), (b"good", 1, "intact"), (b"good", 9, "unchecked"), (b"gold", 0, "damaged")],
+    [
+        pytest.param(b"good", 0, "intact", id="intact key"),
+        pytest.param(b"good", 1, "intact", id="service fails once"),
+        pytest.param(b"good", 9, "unchecked", id="service is down"),
+        pytest.param(b"gold", 0, "damaged", id="damaged key"),
+    ],
 )
 async def test_refusal_means_damage_only_while_the_service_works(wrapped, failures, state):
     key = DataKey(id="1", kms_key="arn", generation=1, provider="kms", provider_key="arn", wrapped=wrapped)
     tests = KeyTests(None, [], EncryptionSettings(), lambda _: Service(failures))
-    assert (await tests.test(KeyRow(key, "unchecked"))).state == state
+
+    tested = await tests.test(KeyRow(key, "unchecked"))
+
+    assert tested.state == state

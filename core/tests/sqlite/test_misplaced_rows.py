@@ -73,7 +73,8 @@ def with_flipped_key(db, chance):
     filled = [table for table in TABLES if db.execute(f"SELECT 1 FROM {table}").fetchone()]
     table = chance.choice(filled)
     (root,) = db.execute("SELECT rootpage FROM sqlite_master WHERE name = ?", (table,)).fetchone()
-    image[chance.choice([*key_offsets(image, root)]) + chance.randrange(2)] ^= 1 << chance.randrange(7)
+    offset = chance.choice(list(key_offsets(image, root))) + chance.randrange(2)
+    image[offset] ^= 1 << chance.randrange(7)
     return database(image), table
 
 
@@ -96,24 +97,29 @@ def checksums_of(db):
     return {(table, *row) for table in CHECKSUMMED for row in db.execute(f"SELECT * FROM {table}_seals")}
 
 
-@pytest.mark.parametrize("hit", range(2, 9))
-def test_new_document_never_makes_a_bucket_forget_its_others(hit):
+@pytest.mark.parametrize("damaged_bucket", range(2, 9))
+def test_new_document_keeps_the_other_documents_of_a_bucket_after_a_flipped_key(damaged_bucket):
     state = State(database())
     stamp = {"id": "0", "at": 1}
     for bucket in range(1, 10):
         documents = {"a": b"%d" % bucket}
         result_of(state, CreateBucket(**stamp, name=f"b{bucket}", owner="o", region="r", documents=documents))
+
+    # Flip a bit in the bucket id of one document. Its row consists of this id, the name and the body.
     image = state.connection.serialize()
-    row = b"%ca%d" % (hit, hit)
+    row = b"%ca%d" % (damaged_bucket, damaged_bucket)
     assert image.count(row) == 1
-    state = State(database(image.replace(row, b"%ca%d" % (hit ^ 64, hit))))
+    flipped_row = b"%ca%d" % (damaged_bucket ^ 64, damaged_bucket)
+    state = State(database(image.replace(row, flipped_row)))
+
     for name in "bcd":
         for bucket in range(1, 10):
             with contextlib.suppress(sqlite3.DatabaseError):
                 result_of(state, PutBucketDocument(**stamp, bucket=bucket, name=name, body=b""))
-    lists = [names for (names,) in state.connection.execute("SELECT documents FROM buckets")]
-    assert {names[:1] for names in lists} == {"a"}
-    assert max(map(len, lists)) > 1
+
+    document_lists = [names for (names,) in state.connection.execute("SELECT documents FROM buckets")]
+    assert {names[:1] for names in document_lists} == {"a"}
+    assert any(len(names) > 1 for names in document_lists), "no new document was stored"
 
 
 def test_dropped_bucket_releases_no_blob_of_a_row_that_its_deletion_would_miss():
@@ -150,7 +156,7 @@ def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
     commands = Commands(intact.connection, seed)
     for command in commands.prelude():
         result_of(intact, command)
-    history = (one for one in iter(commands.next, None) if not isinstance(one, LEFT_OUT))
+    history = (command for command in iter(commands.next, None) if not isinstance(command, LEFT_OUT))
     for command in islice(history, 200):
         result_of(intact, command)
     copy, table = with_flipped_key(intact.connection, random.Random(seed))
@@ -163,6 +169,7 @@ def test_command_after_a_flipped_key_fails_or_does_the_same(seed):
             if not is_damage(error):
                 raise
             continue
-        assert result == result_of(intact, command), (table, command)
+        expected = result_of(intact, command)
+        assert result == expected, (table, command)
         if step % 20 == 19:
             assert checksums_of(copy) == checksums_of(intact.connection), (table, step)

@@ -39,6 +39,7 @@ class FailingSync:
 
 
 async def fault_of(engine: SqliteEngine) -> str:
+    """The error of the engine's readiness check, or "" if it is ready."""
     try:
         await engine.check()
     except MetadataUnavailable as error:
@@ -46,7 +47,7 @@ async def fault_of(engine: SqliteEngine) -> str:
     return ""
 
 
-async def test_writer_is_opened_anew_after_a_failed_commit(
+async def test_writer_is_reopened_after_a_failed_commit(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     writer = await start_engine()
@@ -67,6 +68,8 @@ async def test_writer_is_opened_anew_after_a_failed_commit(
         assert (tmp_path / "metadata.db-wal").stat().st_size < 3 * 4096
 
     monkeypatch.setattr(engine_module, "fold_log", fold)
+
+    # After the failed commit, both engines still read, but refuse writes.
     failed = writer._writer
     failed._connection = FailingSync(failed._connection)
     with pytest.raises(MetadataUnavailable, match="read-only"):
@@ -76,8 +79,11 @@ async def test_writer_is_opened_anew_after_a_failed_commit(
         await store_of(engine).object(bucket, "before")
         with pytest.raises(MetadataBusy, match="read-only"):
             await store_of(engine).put(bucket, "refused")
+
+    # The attempts to reopen the writer fail while the disk is broken.
     await async_wait_for(lambda: writer._reopen_backoff._delay > 0.02)
     assert "read-only" in await fault_of(worker)
+
     broken = False
     await async_wait_for(lambda: folded == 1 and writer._writer is not failed)
     for engine in (writer, worker):
@@ -95,30 +101,41 @@ async def test_process_that_takes_over_from_a_failed_writer_folds_the_log_first(
     worker = await start_engine()
     folded = []
     fold_log = engine_module.fold_log
-    monkeypatch.setattr(engine_module, "fold_log", lambda c: (folded.append(c), fold_log(c)))
+
+    def fold(connection: sqlite3.Connection) -> None:
+        folded.append(connection)
+        fold_log(connection)
+
+    monkeypatch.setattr(engine_module, "fold_log", fold)
+
     writer._horizon.writer_failed = True
     await writer.stop()
     await store_of(worker).make_bucket()
+
     assert len(folded) == 1
     assert await fault_of(worker) == ""
 
 
-async def test_database_that_is_not_in_its_place_is_never_made_anew(
+async def test_moved_database_is_reported_and_never_created_again(
     start_engine: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     data = tmp_path / "data"
-    writer, worker = [await start_engine(data / "metadata.db") for _ in range(2)]
+    writer = await start_engine(data / "metadata.db")
+    worker = await start_engine(data / "metadata.db")
     bucket = await store_of(worker).make_bucket()
+
     away = data.rename(tmp_path / "away")
     for engine in (writer, worker):
-        assert "not the database that was opened" in await fault_of(engine)
+        assert "not the database" in await fault_of(engine)
         assert await engine.bucket(bucket.name) == bucket
-    data.mkdir()  # as a mount point is
+
+    data.mkdir()  # like an empty mount point
     await writer.stop()
-    with pytest.raises(MetadataBusy, match="not the database that was opened"):
+    with pytest.raises(MetadataBusy, match="not the database"):
         await store_of(worker).put(bucket, "k")
-    await async_wait_for(lambda: "Do not restart the server" in caplog.text)
+    await async_wait_for(lambda: "Do not restart" in caplog.text)
     assert list(data.iterdir()) == []
+
     data.rmdir()
     away.rename(data)
     await store_of(worker).put(bucket, "k")

@@ -33,15 +33,20 @@ async def test_large_bucket_is_counted_while_others_write(store: Store) -> None:
         await store.put(bucket, str(number), size=0)
     await store.put(small, "k", size=0)
     await store.apply(SetQuota, owner=bucket.owner, max_bytes=1 << 40)
+
     chance = random.Random(1)
     async with asyncio.timeout(60):
         while store.engine._reader.uncounted_bucket() is not None:
             key = str(chance.randrange(100))
-            await (store.put(bucket, key, size=0) if chance.random() < 0.5 else store.delete(bucket, key))
-    found = await store.engine.usage(bucket.owner)
-    assert found.overhead > 1024 * found.objects
+            if chance.random() < 0.5:
+                await store.put(bucket, key, size=0)
+            else:
+                await store.delete(bucket, key)
+
+    usage = await store.engine.usage(bucket.owner)
+    assert usage.overhead > 1024 * usage.objects
     assert await store.engine.is_counted(bucket)
-    await store.apply(SetQuota, owner=bucket.owner, max_bytes=found.overhead)
+    await store.apply(SetQuota, owner=bucket.owner, max_bytes=usage.overhead)
     with refused(Reason.QUOTA_EXCEEDED):
         await store.put(bucket, "new", size=0)
 
@@ -51,12 +56,14 @@ async def test_count_of_a_quota_that_has_ended_is_not_added_to_the_next_one(stor
     for number in range(5):
         await store.put(bucket, str(number), size=0)
     await store.apply(SetQuota, bucket=bucket.id, max_bytes=1 << 40)
-    late = await store.engine._scan.missing_overhead(bucket.owner, bucket.id)
-    await store.apply(SetQuota, bucket=bucket.id)
+    late_commands = await store.engine._scan.missing_overhead(bucket.owner, bucket.id)
+
+    await store.apply(SetQuota, bucket=bucket.id)  # removes the quota
     await store.delete(bucket, "0")
     await store.apply(SetQuota, bucket=bucket.id, max_bytes=1 << 40)
-    for command in late:
+    for command in late_commands:
         await store.engine.apply(command)
+
     await async_wait_for(lambda: store.engine._reader.uncounted_bucket() is None)
     assert await store.engine.is_counted(bucket)
 
@@ -72,6 +79,9 @@ async def test_first_notification_configuration_also_completes_older_quotas(star
     state.connection.execute("UPDATE state SET feature_level = 4")  # as a release that counts sizes only
     state.connection.execute("DELETE FROM overhead")
     state.load()
+
     await store.apply(PutBucketDocument, bucket=bucket.id, name="notification", body=b"x")
     await store.put(bucket, "again", size=0)
-    assert (await engine.usage(bucket.owner, bucket.id)).overhead > 2 * 1024
+
+    usage = await engine.usage(bucket.owner, bucket.id)
+    assert usage.overhead > 2 * 1024

@@ -27,22 +27,22 @@ def disk(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
 def test_slow_disk_read_starts_prefetching_for_a_hundred_times_as_long(
     disk: SimpleNamespace, tmp_path: Path
 ) -> None:
-    cold = PagePrefetcher(tmp_path / "metadata.db")
-    assert not cold.likely
+    prefetcher = PagePrefetcher(tmp_path / "metadata.db")
+    assert not prefetcher.likely
     disk.ru_inblock = 8
-    cold.took(0.01)
+    prefetcher.took(0.01)
     disk.now += 0.99
-    assert cold.likely
+    assert prefetcher.likely
     disk.now += 0.02
-    assert not cold.likely
-    cold.close()
+    assert not prefetcher.likely
+    prefetcher.close()
 
 
 def test_waiting_for_a_processor_does_not_start_prefetching(disk: SimpleNamespace, tmp_path: Path) -> None:
-    cold = PagePrefetcher(tmp_path / "metadata.db")
-    cold.took(0.5)
-    assert not cold.likely
-    cold.close()
+    prefetcher = PagePrefetcher(tmp_path / "metadata.db")
+    prefetcher.took(0.5)
+    assert not prefetcher.likely
+    prefetcher.close()
 
 
 async def test_row_prefetched_by_a_thread_is_read_unchanged(
@@ -51,8 +51,8 @@ async def test_row_prefetched_by_a_thread_is_read_unchanged(
     fetched: list[Any] = []
     read = PagePrefetcher._read
 
-    def watched(cold: PagePrefetcher, sql: str, values: tuple[Any, ...]) -> None:
-        read(cold, sql, values)
+    def watched(prefetcher: PagePrefetcher, sql: str, values: tuple[Any, ...]) -> None:
+        read(prefetcher, sql, values)
         fetched.append(values[1])
 
     monkeypatch.setattr(PagePrefetcher, "_read", watched)
@@ -61,8 +61,12 @@ async def test_row_prefetched_by_a_thread_is_read_unchanged(
     bucket = await store.make_bucket()
     await store.put(bucket, "k", data=b"small", blob="b")
     engine._reader.prefetcher.until = float("inf")
-    _, found = await engine.object("bucket", "k", data=True)
-    assert found.data == b"small"
-    assert (await engine.object("bucket", "none"))[1] is None
-    assert (await engine.object("nowhere", "k")) == (None, None)
+
+    _, record = await engine.object("bucket", "k", data=True)
+    _, missing_record = await engine.object("bucket", "none")
+    in_missing_bucket = await engine.object("nowhere", "k")
+
+    assert record.data == b"small"
+    assert missing_record is None
+    assert in_missing_bucket == (None, None)
     assert fetched == [b"k", b"none"]

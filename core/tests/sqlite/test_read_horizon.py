@@ -1,6 +1,7 @@
 """States that are being read: garbage waits for every living reader, and for nothing else."""
 
 import fcntl
+from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from itertools import permutations
 from pathlib import Path
@@ -13,27 +14,31 @@ from bleepstore.storage.disk_files import open_locked
 
 
 @pytest.fixture
-def two(tmp_path: Path) -> Any:
-    first = ReadHorizon(tmp_path / "readers", "1-a")
-    second = ReadHorizon(tmp_path / "readers", "2-b")
-    yield first, second
-    first.close()
-    second.close()
+def first(tmp_path: Path) -> Iterator[ReadHorizon]:
+    with closing(ReadHorizon(tmp_path / "readers", "1-a")) as horizon:
+        yield horizon
 
 
-def test_last_committed_number_is_shared_by_all_processes(two: Any) -> None:
-    two[0].seq = 300
-    assert two[1].seq == 300
+@pytest.fixture
+def second(tmp_path: Path) -> Iterator[ReadHorizon]:
+    """Another process of the same store."""
+    with closing(ReadHorizon(tmp_path / "readers", "2-b")) as horizon:
+        yield horizon
 
 
-def test_without_readers_everything_committed_can_go(two: Any) -> None:
+def test_last_committed_number_is_shared_by_all_processes(first: ReadHorizon, second: ReadHorizon) -> None:
+    first.seq = 300
+    assert second.seq == 300
+
+
+@pytest.mark.usefixtures("second")
+def test_oldest_state_without_readers_is_the_last_committed_one(first: ReadHorizon) -> None:
     """Later data must stay: a reader that begins after this check sees at least this state."""
-    two[0].seq = 7
-    assert two[0].oldest() == 7
+    first.seq = 7
+    assert first.oldest() == 7
 
 
-def test_oldest_reader_of_all_counts(two: Any) -> None:
-    first, second = two
+def test_oldest_reader_of_all_counts(first: ReadHorizon, second: ReadHorizon) -> None:
     first.seq = 5
     with first.reading():
         first.seq = 9
@@ -46,13 +51,16 @@ def test_oldest_reader_of_all_counts(two: Any) -> None:
 
 
 @pytest.mark.parametrize("order", list(permutations((1, 2, 3))), ids=str)
-def test_oldest_of_three_readers_counts_in_any_order_of_their_ends(two: Any, order: tuple[int, ...]) -> None:
-    first, second = two
+def test_oldest_of_three_readers_counts_in_any_order_of_their_ends(
+    first: ReadHorizon, second: ReadHorizon, order: tuple[int, ...]
+) -> None:
     for seq in (1, 2, 3):
         first.seq = seq
-        assert first.hold() == seq
+        held_seq = first.hold()
+        assert held_seq == seq
         assert first.oldest() == 1
         assert second.oldest() == 1
+
     first.seq = 4
     for count, seq in enumerate(order, 1):
         first.release(seq)
@@ -62,20 +70,24 @@ def test_oldest_of_three_readers_counts_in_any_order_of_their_ends(two: Any, ord
 
 
 @pytest.mark.parametrize("names", ["abc", "bca", "cab"])
-def test_oldest_of_three_processes_counts(two: Any, tmp_path: Path, names: str) -> None:
+@pytest.mark.usefixtures("second")
+def test_oldest_of_three_processes_counts(first: ReadHorizon, tmp_path: Path, names: str) -> None:
     with ExitStack() as stack:
         others = {name: ReadHorizon(tmp_path / "readers", name) for name in "abc"}
         for name in names:
             stack.callback(others[name].close)
-            two[0].seq += 1
+            first.seq += 1
             others[name].hold()
-        assert two[0].oldest() == 1
+        assert first.oldest() == 1
 
 
-def test_process_that_has_not_written_its_number_keeps_all_garbage(two: Any, tmp_path: Path) -> None:
-    two[0].seq = 5
+@pytest.mark.usefixtures("second")
+def test_process_that_has_not_written_its_number_keeps_all_garbage(
+    first: ReadHorizon, tmp_path: Path
+) -> None:
+    first.seq = 5
     with open_locked(tmp_path / "readers" / "3-c"):
-        assert two[0].oldest() == 0
+        assert first.oldest() == 0
 
 
 def test_backup_keeps_the_garbage_of_later_deletions(tmp_path: Path) -> None:
@@ -87,61 +99,57 @@ def test_backup_keeps_the_garbage_of_later_deletions(tmp_path: Path) -> None:
         assert server.oldest() == 6
 
 
-def test_many_readers_of_one_state_are_counted(two: Any) -> None:
-    first, second = two
+def test_many_readers_of_one_state_are_counted(first: ReadHorizon, second: ReadHorizon) -> None:
     first.seq = 4
-    held = [first.reading() for _ in range(3)]
-    for reading in held:
-        reading.__enter__()
-    first.seq = 8
-    for reading in held[:2]:
-        reading.__exit__(None, None, None)
-    assert second.oldest() == 4
-    held[2].__exit__(None, None, None)
+    with first.reading():
+        with first.reading(), first.reading():
+            first.seq = 8
+        assert second.oldest() == 4
     assert second.oldest() == 8
 
 
-def test_reader_that_begins_during_the_scan_is_counted(two: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.usefixtures("second")
+def test_reader_that_begins_during_the_scan_is_counted(
+    first: ReadHorizon, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A reader begins after its file was checked: blobs deleted from then on are above the limit."""
-    first, _ = two
     first.seq = 5
-    look = fcntl.flock
+    real_flock = fcntl.flock
 
     def flock(file: Any, operation: int) -> None:
         if operation & fcntl.LOCK_NB:
             first.seq = 9
-        look(file, operation)
+        real_flock(file, operation)
 
     monkeypatch.setattr(fcntl, "flock", flock)
     assert first.oldest() == 5
 
 
-def test_file_of_a_dead_process_is_removed(two: Any, tmp_path: Path) -> None:
-    first, second = two
+def test_file_of_a_dead_process_is_removed(first: ReadHorizon, second: ReadHorizon, tmp_path: Path) -> None:
     first.seq = 3
     with second.reading():
-        fcntl.flock(second._file, fcntl.LOCK_UN)  # as the end of its process does it
+        fcntl.flock(second._file, fcntl.LOCK_UN)  # as if its process had ended
         first.seq = 6
         assert first.oldest() == 6
     assert not (tmp_path / "readers" / "2-b").exists()
 
 
-def test_file_that_was_taken_for_a_dead_ones_before_it_was_locked_is_made_anew(
+def test_file_that_is_removed_as_dead_before_it_is_locked_is_created_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     upkeep = ReadHorizon(tmp_path / "readers", "1-a")
     upkeep.seq = 5
-    lock = fcntl.flock
-    looks = []
+    real_flock = fcntl.flock
+    oldest_during_start = []
 
     def flock(file: Any, operation: int) -> None:
-        if operation == fcntl.LOCK_EX and not looks:
-            looks.append(upkeep.oldest())
-        lock(file, operation)
+        if operation == fcntl.LOCK_EX and not oldest_during_start:
+            oldest_during_start.append(upkeep.oldest())
+        real_flock(file, operation)
 
     monkeypatch.setattr(fcntl, "flock", flock)
     late = ReadHorizon(tmp_path / "readers", "2-b")
-    assert looks == [5]
+    assert oldest_during_start == [5]
     with late.reading():
         upkeep.seq = 8
         assert upkeep.oldest() == 5
@@ -149,9 +157,10 @@ def test_file_that_was_taken_for_a_dead_ones_before_it_was_locked_is_made_anew(
     upkeep.close()
 
 
-def test_reading_may_end_after_the_engine(two: Any) -> None:
-    with two[0].reading():
-        two[0].close()
+@pytest.mark.usefixtures("second")
+def test_reading_may_end_after_the_horizon_is_closed(first: ReadHorizon) -> None:
+    with first.reading():
+        first.close()
 
 
 def test_close_is_idempotent_and_leaves_no_reader(tmp_path: Path) -> None:

@@ -43,10 +43,10 @@ def new_object(store: ScriptedStore, bucket: int, key: str, shape: str = "parts"
     return version
 
 
-def share(store: ScriptedStore, version: Version, way: str) -> Version:
+def share(store: ScriptedStore, version: Version, method: str) -> Version:
     """Create another version with the same bytes."""
     bucket = version.bucket
-    match way:
+    match method:
         case "copy":
             return store.copy(version, bucket, store.new_name())
         case "copy onto itself":
@@ -63,27 +63,31 @@ def share(store: ScriptedStore, version: Version, way: str) -> Version:
         case "restored version":
             store.configure(bucket, "versioning", b"Enabled")
             return store.restore(version)
-    raise AssertionError(way)
+    raise AssertionError(method)
 
 
 @pytest.mark.parametrize("shape", SHAPES)
 @pytest.mark.parametrize(
-    "way", ["copy", "copy onto itself", "renamed copy", "copied part", "fork", "restored version"]
+    "method", ["copy", "copy onto itself", "renamed copy", "copied part", "fork", "restored version"]
 )
-def test_shared_bytes_stay_until_their_last_version_is_deleted(scripted, way, shape):
+def test_shared_bytes_stay_until_their_last_version_is_deleted(scripted, method, shape):
     original = new_object(scripted, scripted.bucket("b"), "key", shape)
-    first = share(scripted, original, way)
-    second = share(scripted, original, way)
+    first = share(scripted, original, method)
+    second = share(scripted, original, method)
     expected = scripted.all_data()
     assert expected[first].spans == expected[second].spans == expected[original].spans
-    if way != "copied part":
+    if method != "copied part":
         assert expected[first].annotations == expected[original].annotations
+
     for version in (first, original, second):
-        assert scripted.collect_garbage()
+        remaining_blobs = scripted.collect_garbage()
+        assert remaining_blobs
         scripted.delete_version(version)
         del expected[version]
         assert scripted.all_data() == expected
-    assert not scripted.collect_garbage()
+
+    remaining_blobs = scripted.collect_garbage()
+    assert not remaining_blobs
 
 
 @pytest.mark.parametrize("shape", SHAPES)
@@ -91,9 +95,11 @@ def test_renamed_object_keeps_its_data_when_its_copy_is_deleted(scripted, shape)
     original = new_object(scripted, scripted.bucket("b"), "key", shape)
     data = scripted.data(original)
     copy = share(scripted, original, "copy")
+
     renamed = scripted.rename(original, "renamed")
     scripted.delete_version(copy)
     scripted.collect_garbage()
+
     assert scripted.all_data() == {renamed: data}
 
 
@@ -106,20 +112,21 @@ WRITES = {
 }
 
 
-@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("write", WRITES.values(), ids=WRITES)
 @pytest.mark.parametrize(
     ("history", "replaced"),
     [
-        ("put", 0),
-        ("put Enabled", None),
-        ("put Enabled put", None),
-        ("put Suspended", 0),
-        ("put Enabled put Suspended", 0),
-        ("Enabled put Suspended", None),
-        ("Enabled put Suspended put", 1),
+        pytest.param("put", 0, id="never versioned"),
+        pytest.param("put Enabled", None, id="enabled, null is the latest"),
+        pytest.param("put Enabled put", None, id="enabled, null is older"),
+        pytest.param("put Suspended", 0, id="suspended, null is the latest"),
+        pytest.param("put Enabled put Suspended", 0, id="suspended, null is older"),
+        pytest.param("Enabled put Suspended", None, id="suspended, no null"),
+        pytest.param("Enabled put Suspended put", 1, id="suspended, null follows a version"),
     ],
 )
 def test_write_replaces_only_the_version_null_and_only_without_versioning(scripted, write, history, replaced):
+    """``history`` lists puts and changes of versioning. ``replaced`` is the index of the put to replace."""
     bucket = scripted.bucket("b")
     other_bucket = scripted.bucket("other")
     versions = []
@@ -135,9 +142,12 @@ def test_write_replaces_only_the_version_null_and_only_without_versioning(script
     seq = scripted.state.seq
     if replaced is not None:
         del expected[versions[replaced]]
-    WRITES[write](scripted, bucket)
+
+    write(scripted, bucket)
     scripted.collect_garbage()
-    assert {old: scripted.data(old) for old in scripted.versions() if old.seq <= seq} == expected
+
+    older_data = {version: scripted.data(version) for version in scripted.versions() if version.seq <= seq}
+    assert older_data == expected
 
 
 RELEASES = {
@@ -148,7 +158,7 @@ RELEASES = {
 }
 
 
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", RELEASES.values(), ids=RELEASES)
 @pytest.mark.parametrize("shape", ["file", "parts"])
 @pytest.mark.parametrize("documents", [{}, {"versioning": b"Suspended"}], ids=["plain", "suspended"])
 def test_garbage_is_newer_than_the_last_state_that_uses_it(scripted, release, shape, documents):
@@ -156,11 +166,17 @@ def test_garbage_is_newer_than_the_last_state_that_uses_it(scripted, release, sh
     version = new_object(scripted, scripted.bucket("b", **documents), "key", shape)
     blobs = {blob for blob, _, _ in scripted.data(version).spans}
     seq = scripted.state.seq
-    RELEASES[release](scripted, version)
-    query = "SELECT blob FROM garbage WHERE seq > ? AND seq <= ?"
-    assert set(scripted.column(query, seq, scripted.state.seq)) == blobs
-    assert blobs <= scripted.files.union(scripted.column("SELECT blob FROM inline"))
-    assert not blobs & scripted.collect_garbage()
+
+    release(scripted, version)
+
+    new_garbage = scripted.column(
+        "SELECT blob FROM garbage WHERE seq > ? AND seq <= ?", seq, scripted.state.seq
+    )
+    assert set(new_garbage) == blobs
+    stored_blobs = scripted.files.union(scripted.column("SELECT blob FROM inline"))
+    assert blobs <= stored_blobs
+    remaining_blobs = scripted.collect_garbage()
+    assert blobs.isdisjoint(remaining_blobs)
 
 
 CHANGES = {
@@ -175,7 +191,7 @@ CHANGES = {
 }
 
 
-@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 @pytest.mark.parametrize("shape", ["inline", "parts"])
 def test_change_of_a_version_leaves_its_copies_unchanged(scripted, change, shape):
     version = new_object(scripted, scripted.bucket("b"), "key", shape)
@@ -183,10 +199,13 @@ def test_change_of_a_version_leaves_its_copies_unchanged(scripted, change, shape
     for older in (version, version, forked):
         share(scripted, older, "restored version")
     before = scripted.all_data()
-    CHANGES[change](scripted, version)
+
+    change(scripted, version)
     scripted.collect_garbage()
+
     after = scripted.all_data()
-    assert [changed for changed in before if before[changed] != after[changed]] == [version]
+    changed_versions = [candidate for candidate in before if before[candidate] != after[candidate]]
+    assert changed_versions == [version]
     assert after[version].part_sizes == before[version].part_sizes
     assert after[version].annotations["large"] == before[version].annotations["large"]
     assert sum(length for _, _, length in after[version].spans) == version.size
@@ -195,23 +214,25 @@ def test_change_of_a_version_leaves_its_copies_unchanged(scripted, change, shape
 DURING_COPY = {**RELEASES, **CHANGES, "rename": lambda store, version: store.rename(version, "b")}
 
 
-@pytest.mark.parametrize("change", DURING_COPY)
+@pytest.mark.parametrize("change", DURING_COPY.values(), ids=DURING_COPY)
 def test_running_snapshots_keep_the_data_that_a_command_changes(scripted, change):
     bucket = scripted.bucket("b")
     versions = [new_object(scripted, bucket, key) for key in "abc"]
     expected = [scripted.data(version) for version in versions]
     snapshots = [scripted.begin_copy(bucket) for _ in range(3)]
     scripted.apply(CopyRows, target=snapshots[0], rows=1)
+
     # One cursor is at the first key, and all of them end at the last key.
-    DURING_COPY[change](scripted, versions[0])
-    DURING_COPY[change](scripted, versions[-1])
+    change(scripted, versions[0])
+    change(scripted, versions[-1])
     scripted.put(bucket, "added")
     scripted.put(bucket, "later")
     scripted.drop(snapshots.pop())
     scripted.collect_garbage()
+
     for snapshot in snapshots:
         scripted.finish_copy(snapshot, rows=1)
-        assert [scripted.data(kept) for kept in scripted.versions() if kept.bucket == snapshot] == expected
+        assert scripted.data_in(snapshot) == expected
     scripted.collect_garbage()
 
 
@@ -222,9 +243,11 @@ def test_object_restored_from_a_snapshot_outlives_it(scripted, shape):
     data = scripted.data(version)
     snapshot = scripted.snapshot(bucket)
     scripted.put(bucket, "key")
+
     restored = scripted.restore(version, snapshot=snapshot)
     scripted.drop(snapshot)
     scripted.collect_garbage()
+
     assert scripted.all_data() == {restored: data}
 
 
@@ -236,13 +259,17 @@ def test_dropped_fork_releases_only_its_own_versions_and_uploads(scripted):
     blobs = scripted.collect_garbage()
     data = scripted.all_data()
     uploads = scripted.rows("SELECT * FROM uploads")
+
     fork = scripted.fork(bucket)
     scripted.configure(fork, "versioning", b"Enabled")
     scripted.delete(fork, "key")
     new_object(scripted, fork, "key")
     scripted.begin(fork, "key", 1)
+
     scripted.drop(fork)
-    assert scripted.collect_garbage() == blobs
+
+    remaining_blobs = scripted.collect_garbage()
+    assert remaining_blobs == blobs
     assert scripted.all_data() == data
     assert scripted.rows("SELECT * FROM uploads") == uploads
     assert scripted.column("SELECT id FROM buckets") == [bucket]
@@ -257,9 +284,10 @@ ENDS_OF_PARTS = {
 }
 
 
-@pytest.mark.parametrize("end", ENDS_OF_PARTS)
-def test_ended_parts_become_garbage_unless_an_object_shares_them(scripted, end):
-    source = scripted.complete(scripted.begin(scripted.bucket("other"), "key", 1, 2, 3, 4))
+@pytest.mark.parametrize("end_parts", ENDS_OF_PARTS.values(), ids=ENDS_OF_PARTS)
+def test_ended_parts_become_garbage_unless_an_object_shares_them(scripted, end_parts):
+    source_upload = scripted.begin(scripted.bucket("other"), "key", 1, 2, 3, 4)
+    source = scripted.complete(source_upload)
     data = scripted.data(source)
     shared = scripted.collect_garbage()
     upload = scripted.begin(scripted.bucket("b"), "key", 1, 2)
@@ -267,8 +295,11 @@ def test_ended_parts_become_garbage_unless_an_object_shares_them(scripted, end):
     scripted.copy_part(upload, 3, source)
     scripted.part(upload, 4)
     seq = scripted.state.seq
-    ENDS_OF_PARTS[end](scripted, upload)
-    assert unshared <= set(scripted.column("SELECT blob FROM garbage WHERE seq > ?", seq))
+
+    end_parts(scripted, upload)
+
+    new_garbage = scripted.column("SELECT blob FROM garbage WHERE seq > ?", seq)
+    assert unshared <= set(new_garbage)
     scripted.collect_garbage()
     assert scripted.data(source) == data
 
@@ -279,8 +310,11 @@ def test_abort_of_a_completed_upload_keeps_its_object_and_other_uploads(scripted
     upload = scripted.begin(bucket, "key", 1, 2)
     scripted.complete(upload)
     blobs = scripted.collect_garbage()
+
     scripted.apply(AbortUpload, **upload)
-    assert scripted.collect_garbage() == blobs
+
+    remaining_blobs = scripted.collect_garbage()
+    assert remaining_blobs == blobs
     assert scripted.column("SELECT id FROM uploads") == [other["upload"]]
 
 
@@ -301,8 +335,11 @@ def test_forget_garbage_keeps_used_bytes_and_other_garbage(scripted):
     scripted.put(bucket, "key")
     content = scripted.content(inline=True)
     scripted.put(bucket, "key", content=content)
+
     scripted.apply(ForgetGarbage, blobs=(content.blob,))
-    assert scripted.collect_garbage() == {content.blob}
+
+    remaining_blobs = scripted.collect_garbage()
+    assert remaining_blobs == {content.blob}
 
 
 def test_repair_overwrites_only_damaged_and_missing_inline_bytes(scripted):
@@ -312,8 +349,10 @@ def test_repair_overwrites_only_damaged_and_missing_inline_bytes(scripted):
     scripted.put(bucket, "file", content=Content(size=3, blob="file"))
     scripted.rows("UPDATE inline SET data = x'00' WHERE blob = 'damaged'")
     scripted.rows("DELETE FROM inline WHERE blob = 'missing'")
+
     names = ("intact", "damaged", "missing", "file", "unused")
     scripted.apply(MendInline, blobs=dict.fromkeys(names, b"new"))
+
     stored = dict(scripted.rows("SELECT blob, data FROM inline"))
     assert stored == {"intact": b"old", "damaged": b"new", "missing": b"new"}
 
@@ -336,12 +375,16 @@ def test_copied_range_keeps_exactly_the_blobs_that_it_covers(scripted, has_check
         scripted.rows("UPDATE seal_progress SET tables = 0")
         scripted.rows("DELETE FROM segments_seals")
         scripted.rows("DELETE FROM blobs_seals")
+
     upload = scripted.begin(bucket, "range")
     scripted.apply(CopyPart, **upload, number=1, source=source.source, start=SIZE, length=2 * SIZE, etag="e")
     scripted.delete_version(parts)
     scripted.delete_version(source)
-    assert scripted.collect_garbage() == {blob for blob, _, _ in spans}
-    assert scripted.data(scripted.complete(upload)).spans == spans
+
+    remaining_blobs = scripted.collect_garbage()
+    assert remaining_blobs == {blob for blob, _, _ in spans}
+    completed = scripted.complete(upload)
+    assert scripted.data(completed).spans == spans
 
 
 @pytest.mark.parametrize("has_parts", [False, True])
@@ -358,9 +401,10 @@ def test_concurrent_snapshots_each_get_their_own_bucket_at_their_own_moment(scri
         data = [write(bucket, key) for key in keys]
         expected[scripted.begin_copy(bucket)] = data
     write(first, "b")
+
     for snapshot, data in reversed(expected.items()):
         scripted.finish_copy(snapshot, rows=3)
-        assert [scripted.data(kept) for kept in scripted.versions() if kept.bucket == snapshot] == data
+        assert scripted.data_in(snapshot) == data
     assert scripted.rows("SELECT * FROM copied_keys") == []
     scripted.collect_garbage()
 
@@ -369,12 +413,15 @@ def test_snapshot_still_gets_replaced_objects_after_a_restart(scripted):
     version = scripted.put(scripted.bucket("b"), "key")
     data = scripted.data(version)
     snapshot = scripted.begin_copy(version.bucket)
-    scripted.state = State(scripted.db)
+
+    scripted.state = State(scripted.db)  # a restart
     scripted.put(version.bucket, "key")
-    assert scripted.data(scripted.latest(scripted.finish_copy(snapshot), "key")) == data
+    scripted.finish_copy(snapshot)
+
+    assert scripted.data(scripted.latest(snapshot, "key")) == data
 
 
-def test_version_of_a_fork_is_independent_of_the_one_with_its_seq_in_the_source(scripted):
+def test_forked_version_is_independent_of_the_source_version_with_the_same_seq(scripted):
     bucket = scripted.bucket("b", versioning=b"Enabled")
     scripted.put(bucket, "key")
     fork = scripted.fork(bucket)
@@ -383,12 +430,15 @@ def test_version_of_a_fork_is_independent_of_the_one_with_its_seq_in_the_source(
     scripted.tag(forked, b"of=fork")
     scripted.put(bucket, "key")
     expected = scripted.all_data()
+
     newer = scripted.put(fork, "key")
     restored = scripted.restore(forked)
     assert scripted.data(restored) == expected[forked]
+
     scripted.delete_version(restored)
     scripted.delete_version(newer)
     assert scripted.all_data() == expected
+
     scripted.delete_version(forked)
     with scripted.expecting(Reason.SOURCE_CHANGED):
         scripted.copy(forked, fork, "copy")
@@ -404,11 +454,15 @@ def test_only_replaced_versions_have_the_date_from_which_they_expire(scripted):
     scripted.delete(bucket, "other", at=3)
     scripted.delete(scripted.bucket("other", versioning=b"Enabled"), "key", at=4)
     assert dates() == [2, None, None, None]
+
     newest = scripted.put(bucket, "key", at=5)
     assert dates() == [2, 5, None, None]
+
     scripted.delete_version(newest)
     assert dates() == [2, None, None, None]
-    scripted.delete_version(scripted.latest(bucket, "key"))
+
+    marker = scripted.latest(bucket, "key")
+    scripted.delete_version(marker)
     assert dates() == [None, None]
     assert scripted.column("SELECT modified FROM current") == [1]
 
@@ -416,10 +470,13 @@ def test_only_replaced_versions_have_the_date_from_which_they_expire(scripted):
 def test_deletion_of_a_bucket_and_its_documents_leaves_the_rows_of_other_buckets():
     with filled_store().rolled_back() as store:
         before = {table: store.rows(f"SELECT * FROM {table}") for table in CHECKSUMMED}
+
         bucket = store.bucket("new", versioning=b"Enabled", policy=b"{}")
         store.configure(bucket, "replication", RULES)
         store.configure(bucket, "acl", b"[]")
         store.configure(bucket, "policy", None)
         store.delete_version(store.put(bucket, "key", inline=True, modified=1))
         store.apply(DeleteBucket, bucket=bucket)
-        assert {table: store.rows(f"SELECT * FROM {table}") for table in CHECKSUMMED} == before
+
+        for table in CHECKSUMMED:
+            assert store.rows(f"SELECT * FROM {table}") == before[table], table

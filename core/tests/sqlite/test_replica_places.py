@@ -4,7 +4,7 @@ import itertools
 import random
 import sqlite3
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 from bleepstore.metadata import Lock, ObjectProperties, Reason, Refused
@@ -34,6 +34,17 @@ RULES = b"""<ReplicationConfiguration><Role>r</Role><Rule><Status>Enabled</Statu
 VERSIONS = """
     SELECT modified, version, seq, 0, NULL, 1 FROM current
     UNION ALL SELECT modified, version, seq, marker, since, 0 FROM history ORDER BY seq"""
+
+
+class Row(NamedTuple):
+    """A result of VERSIONS."""
+
+    modified: int
+    version: str
+    seq: int
+    is_marker: int
+    since: int | None
+    is_current: int
 
 
 class Site:
@@ -68,24 +79,30 @@ class Site:
         fields = {"etag": "e", "content": content, "properties": properties, "replica": replica}
         return self.apply(CommitObject, bucket=1, key="k", **fields).version
 
+    def rows(self) -> list[Row]:
+        return [Row(*row) for row in self.db.execute(VERSIONS)]
+
     def order(self) -> list[tuple[int, str]]:
         """Date and id of all versions, the oldest first, after checking the invariants."""
-        rows = self.db.execute(VERSIONS).fetchall()
-        assert len({row[2] for row in rows}) == len(rows)
+        rows = self.rows()
+        seqs = {row.seq for row in rows}
+        assert len(seqs) == len(rows)
         for row in rows:
-            _, version, seq, marker, since, is_current = row
-            assert is_current == (row is rows[-1] and not marker)
-            assert (since is None) == (row is rows[-1])
-            found = key_versions.find(self.state, 1, b"k", version)
-            assert found is not None
-            assert found.row.seq == seq
+            is_latest = row is rows[-1]
+            assert row.is_current == (is_latest and not row.is_marker)
+            assert (row.since is None) == is_latest
+            by_id = key_versions.find(self.state, 1, b"k", row.version)
+            assert by_id is not None
+            assert by_id.row.seq == row.seq
         for table in ("replicas", "replication_queue", "locks"):
-            assert {seq for (seq,) in self.db.execute(f"SELECT seq FROM {table}")} <= {row[2] for row in rows}
+            assert {seq for (seq,) in self.db.execute(f"SELECT seq FROM {table}")} <= seqs
+
         values = {**usage_values("o", 1), "limit": -1}
         assert self.db.execute(USAGE, values).fetchone()[:4] == self.db.execute(COUNT, values).fetchone()
-        overhead = [self.db.execute(query, values).fetchone()[0] for query in (OVERHEAD, COUNT_OVERHEAD)]
-        assert overhead[0] == overhead[1]
-        return [row[:2] for row in rows]
+        recorded_overhead = self.db.execute(OVERHEAD, values).fetchone()[0]
+        counted_overhead = self.db.execute(COUNT_OVERHEAD, values).fetchone()[0]
+        assert recorded_overhead == counted_overhead
+        return [(row.modified, row.version) for row in rows]
 
 
 def replica(modified: int) -> Replica:
@@ -98,12 +115,12 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
     chance = random.Random(seed)
     sites = Site(new_database()), Site(new_database())
     sites[1].numbers = itertools.count(10**6)
-    under_way: tuple[list[Any], list[Any]] = [], []
+    in_transit: tuple[list[Any], list[Any]] = [], []
     expected: tuple[set[Any], set[Any]] = set(), set()
     held = set()
 
     def deliver(to: int) -> None:
-        (modified, version), kind = under_way[to].pop(0)
+        (modified, version), kind = in_transit[to].pop(0)
         sites[to].write(Replica(version=version, modified=modified), **kind)
         expected[to].add((modified, version))
         before = sites[to].db.serialize()
@@ -118,10 +135,11 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
         site = sites[own]
         kind = {"marker": chance.random() < 0.3, "held": chance.random() < 0.2}
         site.now += chance.choice((-5, 0, 0, 1, 10))
-        rows = site.db.execute(VERSIONS).fetchall()
+        rows = site.rows()
         if action < 0.5:
-            if action < 0.05 and (objects := [row[2] for row in rows if not row[3]]):  # an undo
-                where = {"seq": chance.choice(objects), "latest": rows[-1][2]}
+            object_seqs = [row.seq for row in rows if not row.is_marker]
+            if action < 0.05 and object_seqs:  # an undo
+                where = {"seq": chance.choice(object_seqs), "latest": rows[-1].seq}
                 version = site.apply(RestoreVersion, bucket=1, key="k", **where).version
                 kind = {}
             else:
@@ -129,10 +147,10 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
             written = site.order()[-1]
             assert written[1] == version
             expected[own].add(written)
-            under_way[1 - own].append((written, kind))
+            in_transit[1 - own].append((written, kind))
             if kind.get("held") and not kind["marker"]:
                 held.add(version)
-        elif action < 0.85 and under_way[own]:
+        elif action < 0.85 and in_transit[own]:
             deliver(own)
         elif rows:
             modified, version, *_ = chance.choice(rows)
@@ -144,8 +162,9 @@ def test_two_sites_agree_whenever_their_replicas_arrive(new_database: NewDatabas
                 assert refused.reason == Reason.LOCKED  # noqa: PT017 (either outcome is valid)
                 assert version in held
         assert site.order() == sorted(expected[own])
+
     for own, site in enumerate(sites):
-        while under_way[own]:
+        while in_transit[own]:
             deliver(own)
         assert site.order() == sorted(expected[own])
         assert not site.db.execute("SELECT 1 FROM replication_queue JOIN replicas USING (seq)").fetchall()
@@ -176,17 +195,19 @@ def test_full_gap_changes_the_order_of_older_versions_but_never_the_latest(
 
 
 @pytest.mark.parametrize("marker", [False, True])
-def test_replica_without_room_below_a_newer_version_is_refused(
+def test_replica_without_a_free_number_below_a_newer_version_is_refused(
     new_database: NewDatabase, marker: bool
 ) -> None:
     """A version from before the bucket was tracked has no gap, and in a new store few numbers below it."""
     site = Site(new_database(), has_rules=False)
     latest = site.write()
-    for modified in range(1, site.db.execute(VERSIONS).fetchone()[2]):
+    for modified in range(1, site.rows()[0].seq):
         site.write(replica(modified))
     before = site.db.serialize()
+
     with pytest.raises(Refused) as refused:
         site.write(replica(999), marker=marker)
+
     assert refused.value.reason == Reason.BUCKET_STATE
     assert site.db.serialize() == before
     assert site.order()[-1] == (1000, latest)
@@ -197,11 +218,12 @@ def test_step_of_the_walk_ends_after_a_key_with_many_versions(new_database: NewD
     for key in "aaabbbc":
         site.apply(DeleteObject, bucket=1, key=key)
     site.apply(PutBucketDocument, bucket=1, name="replication", body=RULES)
-    steps = [
-        (
-            site.apply(WalkExisting, bucket=1, target="far", keys=3),
-            *site.db.execute("SELECT count(*) FROM replication_queue").fetchone(),
-        )
-        for _ in range(3)
-    ]
-    assert steps == [(True, 3), (True, 6), (False, 7)]
+
+    has_more = []
+    queue_lengths = []
+    for _ in range(3):
+        has_more.append(site.apply(WalkExisting, bucket=1, target="far", keys=3))
+        queue_lengths.append(site.db.execute("SELECT count(*) FROM replication_queue").fetchone()[0])
+
+    assert has_more == [True, True, False]
+    assert queue_lengths == [3, 6, 7]

@@ -32,21 +32,26 @@ def execute(folder: Path, statement: str) -> list[Any]:
 @pytest.mark.parametrize(
     "damage",
     [
-        "UPDATE current SET modified = modified + 1 WHERE key = CAST('bad' AS BLOB)",
-        "DELETE FROM current WHERE key = CAST('bad' AS BLOB)",
-        "DELETE FROM current_seals WHERE key = CAST('bad' AS BLOB)",
+        pytest.param(
+            "UPDATE current SET modified = modified + 1 WHERE key = CAST('bad' AS BLOB)", id="changed row"
+        ),
+        pytest.param("DELETE FROM current WHERE key = CAST('bad' AS BLOB)", id="lost row"),
+        pytest.param("DELETE FROM current_seals WHERE key = CAST('bad' AS BLOB)", id="lost checksum"),
     ],
 )
 async def test_no_worker_can_overwrite_delete_copy_or_rename_a_damaged_row(
     start_engine: Any, tmp_path: Path, damage: str
 ) -> None:
-    writer, worker = [store_of(await start_engine()) for _ in range(2)]
+    writer = store_of(await start_engine())
+    worker = store_of(await start_engine())
     bucket = await writer.make_bucket()
-    bad, good = [await writer.new_object(bucket, key) for key in ("bad", "good")]
+    bad = await writer.new_object(bucket, "bad")
+    good = await writer.new_object(bucket, "good")
     execute(tmp_path, damage)
     rows = execute(tmp_path, "SELECT * FROM current")
+
     for store in (writer, worker):
-        *errors, intact = await asyncio.gather(
+        *errors, was_deleted = await asyncio.gather(
             store.find(bucket, "bad"),
             store.put(bucket, "bad"),
             store.delete(bucket, "bad"),
@@ -57,8 +62,11 @@ async def test_no_worker_can_overwrite_delete_copy_or_rename_a_damaged_row(
             store.delete(bucket, "absent"),  # it is in the same transaction
             return_exceptions=True,
         )
-        assert [(type(error), SALVAGE in str(error)) for error in errors] == [(MetadataDamaged, True)] * 7
-        assert intact is False
+        assert [type(error) for error in errors] == [MetadataDamaged] * 7
+        for error in errors:
+            assert SALVAGE in str(error)
+        assert was_deleted is False
+
     assert execute(tmp_path, "SELECT * FROM current") == rows
     assert execute(tmp_path, "SELECT * FROM garbage") == []
 
@@ -95,6 +103,7 @@ async def test_delete_objects_reports_only_the_damaged_key(tmp_path: Path) -> No
         execute(tmp_path / "data", "UPDATE current SET size = 5 WHERE key = CAST('b' AS BLOB)")
         body = "".join(f"<Object><Key>{key}</Key></Object>" for key in "abc")
         result = await client.document("POST", "/box", {"delete": ""}, f"<Delete>{body}</Delete>".encode())
+
     assert [key.text for key in result.iterfind("{*}Deleted/{*}Key")] == ["a", "c"]
     (error,) = result.findall("{*}Error")
     assert error.findtext("{*}Key") == "b"
@@ -108,8 +117,10 @@ async def test_server_starts_with_a_damaged_user_and_each_api_names_the_next_ste
         await client.create_bucket("box")
         await client.iam("CreateUser", UserName="ann")
         key = await client.iam("CreateAccessKey", UserName="ann")
-    access_key, secret_key = (key.findtext(f".//{{*}}{name}") for name in ("AccessKeyId", "SecretAccessKey"))
+    access_key = key.findtext(".//{*}AccessKeyId")
+    secret_key = key.findtext(".//{*}SecretAccessKey")
     execute(tmp_path / "data", "UPDATE iam SET seq = seq + 1 WHERE name = 'user/ann'")
+
     async with serving(tmp_path) as client:
         await client.document("GET", "/box")
         user = Client(client.transport, access_key, Secret(secret_key))
@@ -121,6 +132,8 @@ async def test_server_starts_with_a_damaged_user_and_each_api_names_the_next_ste
             client.iam("DeleteUser", UserName="ann"),
             return_exceptions=True,
         )
-    assert all(isinstance(error, ClientError) for error in errors)
-    assert [error.status for error in errors] == [500] * 5
-    assert all(SALVAGE in error.message or "bleepstore status" in error.message for error in errors)
+
+    for error in errors:
+        assert isinstance(error, ClientError)
+        assert error.status == 500
+        assert SALVAGE in error.message or "bleepstore status" in error.message

@@ -1,3 +1,5 @@
+"""The threads of scans: their end after a cancellation, and their priority."""
+
 import asyncio
 import os
 import sqlite3
@@ -18,23 +20,25 @@ pytestmark = pytest.mark.anyio
 
 async def test_scan_that_is_cancelled_while_it_opens_leaves_no_thread(tmp_path: Path) -> None:
     """Its thread would report to an event loop that has ended."""
-    go_on = threading.Event()
+    may_open = threading.Event()
     opened = []
 
     class SlowScan(Scan):
         def _connect(self) -> Any:
-            go_on.wait(60)
+            may_open.wait(60)
             opened.append(threading.current_thread())
             return sqlite3.connect(":memory:", check_same_thread=False)
 
     scanning = asyncio.create_task(SlowScan(tmp_path / "metadata.db").known(["a"]))
     await asyncio.sleep(0)
     await async_wait_for(lambda: threading.active_count() != 1)
+
     scanning.cancel()
     for _ in range(10):
         await asyncio.sleep(0)
     assert not scanning.done()
-    go_on.set()
+
+    may_open.set()
     with pytest.raises(asyncio.CancelledError):
         await scanning
     (thread,) = opened
@@ -54,11 +58,14 @@ async def test_search_runs_with_a_lower_priority_than_requests(tmp_path: Path) -
             return super()._connect()
 
     scan = WatchedScan(tmp_path / "metadata.db")
-    own = os.getpriority(os.PRIO_PROCESS, threading.get_native_id())
+    own_priority = os.getpriority(os.PRIO_PROCESS, threading.get_native_id())
     try:
         await scan.search(1, Search(limit=1), "", 0)
         await scan.known(["a"])
     finally:
         await engine.stop()
-    assert priorities == [min(own + NICENESS, 19), own]
-    assert os.getpriority(os.PRIO_PROCESS, threading.get_native_id()) == own
+
+    search_priority, known_priority = priorities
+    assert search_priority == min(own_priority + NICENESS, 19)
+    assert known_priority == own_priority
+    assert os.getpriority(os.PRIO_PROCESS, threading.get_native_id()) == own_priority

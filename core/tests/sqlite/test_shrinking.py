@@ -17,14 +17,14 @@ pytestmark = pytest.mark.anyio
 
 
 @pytest.fixture(autouse=True)
-def quick(monkeypatch: pytest.MonkeyPatch) -> None:
+def _shrink_soon(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shrinking, "INTERVAL", 0.01)
     monkeypatch.setattr(shrinking, "REST", 0)
     monkeypatch.setattr(shrinking, "SPARE_PAGES", 50)
 
 
 @pytest.mark.parametrize("has_ample_space", [True, False])
-async def test_database_gives_back_what_deleted_objects_had(
+async def test_database_shrinks_after_objects_are_deleted(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, has_ample_space: bool
 ) -> None:
     """If the disk has little free space, a small database is rebuilt instead, which takes less time."""
@@ -32,13 +32,16 @@ async def test_database_gives_back_what_deleted_objects_had(
     engine = await start_engine()
     store = store_of(engine)
     bucket = await store.make_bucket()
-    await asyncio.gather(*(store.put(bucket, f"{n:03}", data=bytes(30_000)) for n in range(100)))
+    await asyncio.gather(*(store.put(bucket, f"{number:03}", data=bytes(30_000)) for number in range(100)))
     engine._checkpoints.empty_log()
     size = (tmp_path / "metadata.db").stat().st_size
     assert size > 3_000_000
-    await asyncio.gather(*(store.delete(bucket, f"{n:03}") for n in range(99)))
+
+    await asyncio.gather(*(store.delete(bucket, f"{number:03}") for number in range(99)))
+
     await async_wait_for(lambda: (tmp_path / "metadata.db").stat().st_size <= 50 * 4096 + 500000)
-    assert (await store.object(bucket, "099")).size == 30_000
+    remaining = await store.object(bucket, "099")
+    assert remaining.size == 30_000
     if has_ample_space:
         assert shrinking.free_pages(engine._writing) >= 50
 
@@ -51,15 +54,17 @@ async def test_file_is_truncated_after_a_reader_has_delayed_the_checkpoint(
     path = tmp_path / "metadata.db"
     store = store_of(engine)
     bucket = await store.make_bucket()
-    await asyncio.gather(*(store.put(bucket, f"{n:03}", data=bytes(30_000)) for n in range(30)))
+    await asyncio.gather(*(store.put(bucket, f"{number:03}", data=bytes(30_000)) for number in range(30)))
     checkpoints = engine._checkpoints
     checkpoints.empty_log()
     size = path.stat().st_size
+
     with closing(sqlite3.connect(path, isolation_level=None)) as reader:
         reader.execute("BEGIN")
         reader.execute("SELECT seq FROM state").fetchall()
-        await asyncio.gather(*(store.delete(bucket, f"{n:03}") for n in range(30)))
-        deleted = checkpoints._commits
-        await async_wait_for(lambda: checkpoints._folded >= deleted + 2)
+        await asyncio.gather(*(store.delete(bucket, f"{number:03}") for number in range(30)))
+        commits_after_deletion = checkpoints._commits
+        await async_wait_for(lambda: checkpoints._folded >= commits_after_deletion + 2)
         assert path.stat().st_size == size
+
     await async_wait_for(lambda: path.stat().st_size < size)

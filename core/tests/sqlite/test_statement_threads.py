@@ -13,7 +13,7 @@ pytestmark = pytest.mark.anyio
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT begun() UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
 
 
-async def test_cancelled_caller_ends_the_statement_before_it_goes_on(tmp_path: Path) -> None:
+async def test_cancelled_caller_interrupts_the_statement_and_waits_for_its_end(tmp_path: Path) -> None:
     connection = connect(tmp_path / "a.db", read_only=False)
     begun = threading.Event()
     errors = []
@@ -36,7 +36,8 @@ async def test_cancelled_caller_ends_the_statement_before_it_goes_on(tmp_path: P
 
 async def test_result_and_failure_come_from_the_thread(tmp_path: Path) -> None:
     connection = connect(tmp_path / "a.db", read_only=False)
-    assert (await in_thread(connection, connection.execute, "SELECT 7")).fetchone() == (7,)
+    cursor = await in_thread(connection, connection.execute, "SELECT 7")
+    assert cursor.fetchone() == (7,)
     with pytest.raises(sqlite3.OperationalError, match="no such table"):
         await in_thread(connection, connection.execute, "SELECT * FROM missing")
     connection.close()

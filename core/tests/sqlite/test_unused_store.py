@@ -37,26 +37,33 @@ def save(store, folder, application_id=APPLICATION_ID):
         db.executescript(f"PRAGMA synchronous = OFF; PRAGMA application_id = {application_id}")
 
 
-def removed_files(folder):
+def discard(folder):
+    """Run ``discard_new_store``. Returns the names of the files that it has removed."""
     before = set(folder.rglob("*"))
     discard_new_store(folder / "metadata.db", folder, Settings(buckets=("configured",)))
     return {path.name for path in before if not path.exists()}
 
 
 @pytest.mark.parametrize(
-    ("store_id", "removed"), [("store", {"metadata.db", "store-id"}), ("other", {"metadata.db"})]
+    ("store_id", "expected"),
+    [
+        pytest.param("store", {"metadata.db", "store-id"}, id="its own id"),
+        pytest.param("other", {"metadata.db"}, id="id of another store"),
+    ],
 )
-def test_unused_store_is_removed_with_only_its_own_id(scripted, bucket, tmp_path, store_id, removed):
+def test_unused_store_is_removed_with_only_its_own_id(scripted, bucket, tmp_path, store_id, expected):
     save(scripted, tmp_path)
     (tmp_path / "store-id").write_text(store_id)
-    assert removed_files(tmp_path) == removed
+    removed = discard(tmp_path)
+    assert removed == expected
 
 
-@pytest.mark.parametrize("use", USES)
+@pytest.mark.parametrize("use", USES.values(), ids=USES)
 def test_used_store_is_kept(scripted, bucket, tmp_path, use):
-    USES[use](scripted, bucket)
+    use(scripted, bucket)
     save(scripted, tmp_path)
-    assert not removed_files(tmp_path)
+    removed = discard(tmp_path)
+    assert removed == set()
 
 
 @pytest.mark.parametrize(
@@ -74,15 +81,18 @@ def test_store_whose_files_may_have_data_is_kept(scripted, tmp_path, files):
     for name, content in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_bytes(content)
-    assert not removed_files(tmp_path)
+    removed = discard(tmp_path)
+    assert removed == set()
 
 
 def test_database_of_another_program_is_kept(scripted, tmp_path):
     save(scripted, tmp_path, application_id=1)
-    assert not removed_files(tmp_path)
+    removed = discard(tmp_path)
+    assert removed == set()
 
 
 def test_store_of_a_running_server_is_kept(scripted, tmp_path):
     save(scripted, tmp_path)
     with directory_locks.take_store(lock_path(tmp_path / "metadata.db")):
-        assert not removed_files(tmp_path)
+        removed = discard(tmp_path)
+    assert removed == set()

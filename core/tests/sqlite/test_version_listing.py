@@ -32,13 +32,14 @@ def fill(db: sqlite3.Connection, chance: random.Random) -> list[tuple[str, int]]
 
 
 def rolled_up(rows: list[tuple[str, int]], prefix: str, delimiter: str) -> list[str | tuple[str, int]]:
-    found: list[str | tuple[str, int]] = []
+    """The expected listing: the versions with this prefix, and common prefixes instead of deeper ones."""
+    entries: list[str | tuple[str, int]] = []
     for key, seq in rows:
-        at = key.find(delimiter, len(prefix)) if delimiter else -1
-        entry = (key, seq) if at < 0 else key[: at + 1]
-        if key.startswith(prefix) and entry not in found[-1:]:
-            found.append(entry)
-    return found
+        delimiter_at = key.find(delimiter, len(prefix)) if delimiter else -1
+        entry = (key, seq) if delimiter_at < 0 else key[: delimiter_at + 1]
+        if key.startswith(prefix) and entry not in entries[-1:]:
+            entries.append(entry)
+    return entries
 
 
 @pytest.mark.parametrize("seed", range(rounds(4, 20)))
@@ -52,13 +53,14 @@ def test_pages_of_versions_are_those_of_a_sorted_list(
     for prefix, delimiter in (("", ""), ("", "/"), ("a", "b"), ("a/", "/"), ("b", "")):
         for limit in (1, 2, 3, 7, 100):
             after = ("", "")
-            found = []
+            listed = []
             truncated = True
             while truncated:
                 page = versions_page(db, 1, prefix, delimiter, after, limit)
                 assert len(page.entries) <= limit
                 for entry in page.entries:
-                    found.append(entry if isinstance(entry, str) else (entry.key, entry.seq))
+                    listed.append(entry if isinstance(entry, str) else (entry.key, entry.seq))
                     after = (entry, "") if isinstance(entry, str) else (entry.key, entry.version or "")
                 truncated = page.truncated
-            assert found == rolled_up(rows, prefix, delimiter)
+
+            assert listed == rolled_up(rows, prefix, delimiter)

@@ -76,7 +76,7 @@ ID = f"{7:032x}"
 
 
 def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
-    """Commands of every kind that try to delete or change the version of ``k`` that the third command made.
+    """Commands of every kind that try to delete or change the locked version of ``k``.
 
     Add each new command here, with the arguments that do the most damage to an existing version.
     """
@@ -193,7 +193,7 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
     }
 
 
-def make_locked(connection: sqlite3.Connection, lock: Lock, documents: Any = LOCKED) -> State:
+def state_with_locked_version(connection: sqlite3.Connection, lock: Lock, documents: Any = LOCKED) -> State:
     """A bucket with object lock, and in it the version 2 of ``k``."""
     state = State(connection)
     properties = ObjectProperties(owner="o", lock=lock)
@@ -205,8 +205,8 @@ def make_locked(connection: sqlite3.Connection, lock: Lock, documents: Any = LOC
     return state
 
 
-def check(connection: sqlite3.Connection, lock: Lock) -> None:
-    """Check that the version exists, with its bytes and its lock."""
+def assert_version_is_intact(connection: sqlite3.Connection, lock: Lock) -> None:
+    """The version exists, with its bytes and its lock."""
     rows = connection.execute(
         "SELECT blob, size FROM current WHERE seq = 2 UNION ALL SELECT blob, size FROM history WHERE seq = 2"
     ).fetchall()
@@ -224,42 +224,41 @@ def test_no_command_removes_a_locked_version(
     new_database: NewDatabase, kind: type[Command], lock: Lock
 ) -> None:
     connection = new_database()
-    state = make_locked(connection, lock)
+    state = state_with_locked_version(connection, lock)
     for command in attempts(lock)[kind]:
         with contextlib.suppress(Refused):
             state.apply(command)
-        check(connection, lock)
+        assert_version_is_intact(connection, lock)
 
 
 @pytest.mark.parametrize("lock", LOCKS.values(), ids=LOCKS)
 def test_all_commands_together_leave_a_locked_version(new_database: NewDatabase, lock: Lock) -> None:
     """Each command runs after all others."""
     connection = new_database()
-    state = make_locked(connection, lock)
+    state = state_with_locked_version(connection, lock)
     for _ in range(2):
         for commands in attempts(lock).values():
             for command in commands:
                 with contextlib.suppress(Refused):
                     state.apply(command)
-                check(connection, lock)
+                assert_version_is_intact(connection, lock)
 
 
-def test_version_tables_lose_rows_in_one_module_alone(new_database: NewDatabase) -> None:
-    """That module checks the locks."""
+def test_only_the_modules_that_check_locks_delete_from_version_tables(new_database: NewDatabase) -> None:
     allowed = {Path(key_versions.__file__), Path(version_locks.__file__)}
-    strangers = set()
+    deleting_modules = set()
 
     def authorize(action: int, table: str | None, *rest: Any) -> int:
         if action == sqlite3.SQLITE_DELETE and table in ("current", "history", "locks"):
-            strangers.add(Path(sys._getframe(1).f_code.co_filename))
+            deleting_modules.add(Path(sys._getframe(1).f_code.co_filename))
         return sqlite3.SQLITE_OK
 
     for documents in (LOCKED, {}):
         connection = new_database()
         connection.set_authorizer(authorize)
-        state = make_locked(connection, Lock(), documents)
+        state = state_with_locked_version(connection, Lock(), documents)
         for commands in attempts(Lock()).values():
             for command in commands:
                 with contextlib.suppress(Refused):
                     state.apply(command)
-    assert strangers == allowed
+    assert deleting_modules == allowed

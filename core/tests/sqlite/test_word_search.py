@@ -53,21 +53,24 @@ class TestSqlite(KitBase):
             words = ["".join(chance.choices(letters + "*****", k=chance.randint(1, 3))) for _ in range(2)]
             words = words[: chance.randint(1, 2)]
             order = chance.choice(ORDERS)
-            wanted = [key for key in keys if all(matches(key, word) for word in words)]
-            found = await _all(store, bucket, Search(order=order, limit=4), " ".join(words))
-            assert [one.key for one in found] == (wanted if order == "key" else wanted[::-1][:4]), words
+            expected = [key for key in keys if all(matches(key, word) for word in words)]
+            entries = await _all(store, bucket, Search(order=order, limit=4), " ".join(words))
+            if order != "key":
+                expected = expected[::-1][:4]  # one page, with the last written key first
+            assert [entry.key for entry in entries] == expected, words
 
     async def test_pattern_with_many_wildcards_ends(self, store):
         bucket = await store.make_bucket()
         for key in ("a" * 1024, "ä" * 512):
             await store.put(bucket, key)
-        assert await _all(store, bucket, Search(limit=1), "a*" * 250 + "b*a") == []
+        entries = await _all(store, bucket, Search(limit=1), "a*" * 250 + "b*a")
+        assert entries == []
 
     async def test_long_words_end_a_call_after_fewer_keys(self, store, monkeypatch):
         monkeypatch.setattr(key_search, "SLICE", 8)
         bucket = await store.make_bucket()
         for number in range(9):
             await store.put(bucket, str(number))
-        for length, last in ((16, "7"), (64, "1"), (1024, "0")):
-            found = await store.engine.search_words(bucket.id, Search(limit=1), "a" * length, seconds=0)
-            assert found.after == last
+        for word_length, last_key in ((16, "7"), (64, "1"), (1024, "0")):
+            page = await store.engine.search_words(bucket.id, Search(limit=1), "a" * word_length, seconds=0)
+            assert page.after == last_key

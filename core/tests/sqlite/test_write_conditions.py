@@ -1,6 +1,7 @@
 """A command overwrites or deletes data only if its conditions hold. A refused command changes no row."""
 
 from dataclasses import replace
+from typing import NamedTuple
 
 import pytest
 from bleepstore.metadata import Attributes, Lock, Reason
@@ -25,6 +26,7 @@ from bleepstore.metadata.replication import Replica
 from core.tests.sqlite.scripted_store import NOW, OWNER, PROPERTIES, SIZE, ScriptedStore
 
 SECOND = NOW // 1000
+"""The time of each command, in seconds."""
 NEW = {"etag": "new", "content": Content(size=0), "properties": PROPERTIES}
 UPSTREAM = Content(size=SIZE, blob="b/key", token="old")
 
@@ -39,36 +41,52 @@ def versioned(scripted):
     return scripted.bucket("versioned", versioning=b"Enabled")
 
 
+class Precondition(NamedTuple):
+    key_exists: bool
+    condition: Condition
+    refusal: Reason | None
+
+
+# An existing object has the ETag "etag".
+PRECONDITIONS = [
+    Precondition(key_exists=True, condition=Condition(if_none_match=True), refusal=Reason.IF_NONE_MATCH),
+    Precondition(key_exists=True, condition=Condition(if_match=("other",)), refusal=Reason.IF_MATCH),
+    Precondition(key_exists=True, condition=Condition(if_match=()), refusal=Reason.IF_MATCH),
+    Precondition(key_exists=True, condition=Condition(if_match=("other", "etag")), refusal=None),
+    Precondition(key_exists=True, condition=Condition(if_match=("*",)), refusal=None),
+    Precondition(key_exists=False, condition=Condition(if_none_match=True), refusal=None),
+    Precondition(key_exists=False, condition=Condition(if_match=("*",)), refusal=Reason.NO_SUCH_KEY),
+]
+
+
 @pytest.mark.parametrize(
-    ("method", "kind"),
+    ("send", "kind"),
     [
-        *(("apply", kind) for kind in (CommitObject, CopyObject, CompleteUpload, DeleteObject)),
-        *(("reserve", kind) for kind in (CommitObject, CompleteUpload, DeleteObject)),
+        (ScriptedStore.apply, CommitObject),
+        (ScriptedStore.apply, CopyObject),
+        (ScriptedStore.apply, CompleteUpload),
+        (ScriptedStore.apply, DeleteObject),
+        (ScriptedStore.reserve, CommitObject),
+        (ScriptedStore.reserve, CompleteUpload),
+        (ScriptedStore.reserve, DeleteObject),
     ],
 )
-def test_write_needs_its_precondition(scripted, bucket, method, kind):
+def test_write_needs_its_precondition(scripted, bucket, send, kind):
     source = scripted.put(bucket, "source", etag="other").source
-    for exists, condition, reason in [
-        (True, Condition(if_none_match=True), Reason.IF_NONE_MATCH),
-        (True, Condition(if_match=("other",)), Reason.IF_MATCH),
-        (True, Condition(if_match=()), Reason.IF_MATCH),
-        (True, Condition(if_match=("other", "etag")), None),
-        (True, Condition(if_match=("*",)), None),
-        (False, Condition(if_none_match=True), None),
-        (False, Condition(if_match=("*",)), Reason.NO_SUCH_KEY),
-    ]:
+    for case in PRECONDITIONS:
         key = scripted.new_name()
-        if exists:
+        if case.key_exists:
             scripted.put(bucket, key)
-        fields = {"bucket": bucket, "key": key, "condition": condition}
+        fields = {"bucket": bucket, "key": key, "condition": case.condition}
         if kind is CommitObject:
             fields |= NEW
         elif kind is CopyObject:
             fields |= {"source": source, "etag": "new", "properties": PROPERTIES}
         elif kind is CompleteUpload:
             fields |= scripted.completion(scripted.begin(bucket, key, 1))
-        with scripted.expecting(reason):
-            getattr(scripted, method)(kind, **fields)
+
+        with scripted.expecting(case.refusal):
+            send(scripted, kind, **fields)
 
 
 @pytest.mark.parametrize("target", ["object", "intent", "latest version", "older version"])
@@ -79,13 +97,15 @@ def test_delete_needs_each_fact_of_its_match(scripted, bucket, versioned, target
     send = scripted.reserve if target == "intent" else scripted.apply
     fields = {"bucket": version.bucket, "version": version.id}
     facts = {"size": SIZE, "modified": SECOND, "seq": version.seq, "latest": target != "older version"}
+
     for name, value in facts.items():
         for wrong in (value - 1, value + 1):
             with scripted.expecting(Reason.IF_MATCH):
                 send(DeleteObject, **fields, key="key", match=facts | {name: wrong})
     with scripted.expecting(Reason.NO_SUCH_KEY):
         send(DeleteObject, **fields, key="missing", match=facts)
-    send(DeleteObject, **fields, key="key", match=facts)
+    with scripted.expecting(None):
+        send(DeleteObject, **fields, key="key", match=facts)
 
 
 def test_delete_of_a_version_compares_the_etag_of_the_latest_one(scripted, versioned):
@@ -103,9 +123,13 @@ def test_delete_with_a_foreign_version_id_deletes_nothing(scripted, bucket, vers
     scripted.put(versioned, "key")
     versions = scripted.versions()
     similar_id = older.id[:-1] + ("1" if older.id.endswith("0") else "0")
+
     for change in ({"bucket": bucket}, {"key": "other"}, {"id": similar_id}, {"id": "null"}):
-        assert not scripted.delete_version(older._replace(**change)).was_there
-    assert scripted.reserve(DeleteObject, bucket=bucket, key="key", version=older.id).blob is None
+        deleted = scripted.delete_version(older._replace(**change))
+        assert not deleted.was_there, change
+    intent = scripted.reserve(DeleteObject, bucket=bucket, key="key", version=older.id)
+
+    assert intent.blob is None
     assert scripted.versions() == versions
 
 
@@ -129,9 +153,12 @@ def test_delete_with_a_foreign_version_id_deletes_nothing(scripted, bucket, vers
     ids=str,
 )
 def test_rename_needs_the_conditions_of_both_keys(scripted, bucket, side, condition, holds):
-    etags = {"condition": "other", "source_condition": "other", side: "named"}
-    source = scripted.put(bucket, "source", etag=etags["source_condition"], modified=NOW + 999)
-    scripted.put(bucket, "key", etag=etags["condition"], modified=NOW + 999)
+    """Only the object that the condition applies to has the ETag "named"."""
+    source_etag = "named" if side == "source_condition" else "other"
+    destination_etag = "named" if side == "condition" else "other"
+    source = scripted.put(bucket, "source", etag=source_etag, modified=NOW + 999)
+    scripted.put(bucket, "key", etag=destination_etag, modified=NOW + 999)
+
     with scripted.expecting(None if holds else Reason.IF_MATCH):
         scripted.rename(source, "key", **{side: RenameCondition(**condition)})
 
@@ -158,16 +185,23 @@ def test_rename_of_a_changed_source_is_refused(scripted, bucket, change):
         scripted.rename(version, "new", annotations=False)
 
 
-def test_rename_is_taken_for_a_retry_only_with_the_same_recent_token(scripted, bucket):
-    for token, at, is_retry in [
-        (b"first", NOW, False),
-        (b"second", NOW, False),
-        (b"first", NOW + TOKEN_LIFETIME - 1, True),
-        (b"first", NOW + TOKEN_LIFETIME, False),
-    ]:
-        source = scripted.put(bucket, "source")
-        scripted.rename(source, "key", token=token, at=at)
-        assert (source in scripted.versions()) == is_retry
+def test_rename_is_a_retry_only_with_the_same_recent_token(scripted, bucket):
+    """A retry renames nothing, so its source stays."""
+    source = scripted.put(bucket, "source")
+    scripted.rename(source, "key", token=b"first", at=NOW)
+    assert source not in scripted.versions()
+
+    source = scripted.put(bucket, "source")
+    scripted.rename(source, "key", token=b"second", at=NOW)
+    assert source not in scripted.versions()
+
+    source = scripted.put(bucket, "source")
+    scripted.rename(source, "key", token=b"first", at=NOW + TOKEN_LIFETIME - 1)
+    assert source in scripted.versions()
+
+    source = scripted.put(bucket, "source")
+    scripted.rename(source, "key", token=b"first", at=NOW + TOKEN_LIFETIME)
+    assert source not in scripted.versions()
 
 
 def test_missing_destination_of_a_rename_has_no_etag_and_no_date(scripted, bucket):
@@ -175,7 +209,8 @@ def test_missing_destination_of_a_rename_has_no_etag_and_no_date(scripted, bucke
     for condition in (RenameCondition(if_match=("*",)), RenameCondition(if_modified_since=0)):
         with scripted.expecting(Reason.IF_MATCH):
             scripted.rename(source, "key", condition=condition)
-    scripted.rename(source, "key", condition=RenameCondition(if_none_match=("*",), if_unmodified_since=0))
+    with scripted.expecting(None):
+        scripted.rename(source, "key", condition=RenameCondition(if_none_match=("*",), if_unmodified_since=0))
 
 
 def test_rename_onto_itself_is_refused(scripted, bucket):
@@ -190,12 +225,16 @@ def test_undo_keeps_an_object_that_differs_from_its_snapshot(scripted, bucket, c
     version = scripted.put(bucket, "key")
     snapshot = scripted.snapshot(bucket)
     CHANGES[change](scripted, version)
+
     with scripted.expecting(Reason.OBJECT_CHANGED):
         scripted.delete(bucket, "key", kept_in=snapshot)
     latest = 0 if change == "deletion" else scripted.latest(bucket, "key").seq
     with scripted.expecting(Reason.OBJECT_CHANGED):
         scripted.restore(version, snapshot=snapshot, kept_in=snapshot, latest=latest)
-    scripted.delete(bucket, "key", kept_in=scripted.snapshot(bucket))
+
+    newer_snapshot = scripted.snapshot(bucket)
+    with scripted.expecting(None):
+        scripted.delete(bucket, "key", kept_in=newer_snapshot)
 
 
 def test_undo_needs_versioning_or_a_finished_snapshot_of_its_bucket(scripted, bucket, versioned):
@@ -206,19 +245,25 @@ def test_undo_needs_versioning_or_a_finished_snapshot_of_its_bucket(scripted, bu
     running = scripted.begin_copy(bucket)
     scripted.tag(version, b"")  # the running snapshot gets its row now
     scripted.configure(bucket, "versioning", b"Suspended")
-    for kept_in in (bucket, dropped, running, scripted.fork(bucket), scripted.snapshot(versioned)):
+    fork = scripted.fork(bucket)
+    other_snapshot = scripted.snapshot(versioned)
+
+    for kept_in in (bucket, dropped, running, fork, other_snapshot):
         with scripted.expecting(Reason.BUCKET_STATE):
             scripted.delete(bucket, "key", kept_in=kept_in)
     with scripted.expecting(Reason.BUCKET_STATE):
         scripted.restore(version)
+
     scripted.configure(bucket, "versioning", b"Enabled")
-    assert scripted.delete(bucket, "key", kept_in=bucket).marker
+    deleted = scripted.delete(bucket, "key", kept_in=bucket)
+    assert deleted.marker
 
 
 def test_command_for_the_latest_version_is_refused_after_a_newer_write(scripted, versioned):
     older = scripted.put(versioned, "key")
     scripted.annotate(older, "note", latest=True)
     scripted.put(versioned, "key")
+
     with scripted.expecting(Reason.OBJECT_CHANGED):
         scripted.restore(older, latest=older.seq)
     with scripted.expecting(Reason.OBJECT_CHANGED):
@@ -227,7 +272,8 @@ def test_command_for_the_latest_version_is_refused_after_a_newer_write(scripted,
         scripted.copy(older, versioned, "copy", source=replace(older.source, version=None))
     with scripted.expecting(Reason.SOURCE_CHANGED):
         scripted.copy(older._replace(etag="other"), versioned, "copy")
-    scripted.copy(older, versioned, "copy")
+    with scripted.expecting(None):
+        scripted.copy(older, versioned, "copy")
 
 
 @pytest.mark.parametrize("is_marker", [False, True])
@@ -237,6 +283,7 @@ def test_deleted_version_and_delete_marker_are_neither_copied_nor_changed(script
     scripted.delete(versioned, "key")
     if is_marker:
         version = scripted.latest(versioned, "key")
+
     with scripted.expecting(Reason.SOURCE_CHANGED):
         scripted.copy(version, versioned, "copy")
     with scripted.expecting(Reason.SOURCE_CHANGED):
@@ -265,6 +312,7 @@ def test_change_that_expects_other_data_overwrites_nothing(scripted, bucket):
     scripted.annotate(version, "note")
     scripted.tag(version, b"a=1", expected=b"")
     data = scripted.data(version)
+
     with scripted.expecting(Reason.OBJECT_CHANGED):
         scripted.tag(version, b"b=2", expected=b"")
     with scripted.expecting(Reason.OBJECT_CHANGED):
@@ -272,6 +320,7 @@ def test_change_that_expects_other_data_overwrites_nothing(scripted, bucket):
     with scripted.expecting(Reason.SOURCE_CHANGED):
         scripted.put(bucket, "key", annotations_of=version._replace(key="deleted").source)
     scripted.annotate(version, "note", kind=RekeyAnnotation, replaces="an older value")
+
     assert scripted.data(version) == data
 
 
@@ -291,14 +340,19 @@ def test_older_replica_is_locked_and_hides_no_newer_version(scripted, versioned)
     scripted.configure(versioned, "object-lock", b"COMPLIANCE 1 Days")
     newer = scripted.put(versioned, "key")
     replica = Replica(version="f" * 32, modified=1)
-    assert scripted.put(versioned, "key", replica=replica) == newer
+
+    scripted.put(versioned, "key", replica=replica)
+
+    assert scripted.latest(versioned, "key") == newer
     with scripted.expecting(Reason.LOCKED):
         scripted.delete(versioned, "key", version=replica.version)
 
 
 def test_replica_overwrites_no_version(scripted, bucket, versioned):
     scripted.put(bucket, "key")
-    replica = Replica(version=scripted.put(versioned, "key").id, modified=NOW + 1)
+    existing = scripted.put(versioned, "key")
+    replica = Replica(version=existing.id, modified=NOW + 1)
+
     for target, reason in [(bucket, Reason.BUCKET_STATE), (versioned, Reason.REPLICA_EXISTS)]:
         upload = scripted.begin(target, "key", 1)
         with scripted.expecting(reason):
@@ -332,13 +386,16 @@ def test_completed_upload_takes_no_part_and_overwrites_no_later_object(scripted,
     completion = scripted.completion(upload)
     committed = scripted.apply(CompleteUpload, **completion)
     later = scripted.put(bucket, "key")
+
     with scripted.expecting(Reason.NO_SUCH_UPLOAD):
         scripted.part(upload, 1)
     with scripted.expecting(Reason.NO_SUCH_UPLOAD):
         scripted.copy_part(upload, 1, later)
     with scripted.expecting(Reason.UPLOAD_CHANGED):
         scripted.reserve(CompleteUpload, **completion)
-    assert scripted.apply(CompleteUpload, **completion) == committed
+    repeated = scripted.apply(CompleteUpload, **completion)
+
+    assert repeated == committed
     assert scripted.versions() == [later]
 
 
@@ -385,17 +442,25 @@ def test_cancellation_that_arrives_after_the_last_row_keeps_the_snapshot(scripte
 
 
 @pytest.mark.parametrize(
-    "change",
-    [{}, {"etag": "new"}, {"modified": 1}, {"attributes": Attributes(metadata={"a": "1"})}],
-    ids=["nothing", "etag", "date", "attributes"],
+    ("change", "keeps_version"),
+    [
+        pytest.param({}, True, id="nothing"),
+        pytest.param({"etag": "new"}, False, id="etag"),
+        pytest.param({"modified": 1}, False, id="date"),
+        pytest.param({"attributes": Attributes(metadata={"a": "1"})}, False, id="attributes"),
+    ],
 )
-def test_adopted_file_keeps_its_version_if_only_its_token_is_new(scripted, bucket, versioned, change):
+def test_adopted_file_keeps_its_version_if_only_its_token_is_new(
+    scripted, bucket, versioned, change, keeps_version
+):
     version = scripted.put(bucket, "key", content=UPSTREAM)
     scripted.put(bucket, "other", content=UPSTREAM)
     scripted.put(versioned, "key", content=UPSTREAM)
     fields = {"etag": "etag", "modified": NOW, "attributes": Attributes(), "owner": OWNER, **change}
+
     scripted.apply(AdoptFile, **version.place, **fields, content=replace(UPSTREAM, token="new"))
-    assert (version in scripted.versions()) == (not change)
+
+    assert (version in scripted.versions()) == keeps_version
     assert scripted.column("SELECT token FROM current") == ["new", "old", "old"]
 
 
@@ -405,7 +470,10 @@ def test_adopted_object_keeps_its_own_tags(scripted, bucket, versioned):
     version = scripted.put(versioned, "key")
     scripted.tag(version, b"a=1")
     fields = {"etag": "new", "modified": NOW, "attributes": Attributes(), "owner": OWNER}
-    assert scripted.apply(AdoptObject, **version.place, **fields, content=UPSTREAM)
+
+    is_adopted = scripted.apply(AdoptObject, **version.place, **fields, content=UPSTREAM)
+
+    assert is_adopted
     assert scripted.data(scripted.latest(versioned, "key")).tags == b"a=1"
 
 
@@ -431,9 +499,11 @@ def test_rename_of_a_file_needs_the_intents_of_both_keys(scripted, bucket, file_
     scripted.reserve(CommitObject, bucket=bucket, key=key, **NEW)
     with scripted.expecting(Reason.HELD):
         scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
+
     scripted.apply(Release, bucket=bucket, key=key, reservation="held")
     scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
-    assert scripted.apply(Release, bucket=bucket, key=key, reservation="rename")
+    is_released = scripted.apply(Release, bucket=bucket, key=key, reservation="rename")
+    assert is_released
     assert len(scripted.rows("SELECT * FROM intents")) == 1
     with scripted.expecting(Reason.RESERVATION_LOST):
         scripted.apply(CommitRename, **file_rename, content=UPSTREAM)
@@ -453,5 +523,6 @@ def test_renamed_file_keeps_its_old_row_only_if_both_names_exist(scripted, file_
     scripted.apply(CommitRename, **file_rename, content=UPSTREAM, keeps_source=keeps_source)
     assert [version.key for version in scripted.versions()] == keys
     assert scripted.rows("SELECT 1 FROM intents UNION SELECT 1 FROM garbage") == []
+
     retry = scripted.apply(ReserveRename, **file_rename, holder="h", fingerprint="")
     assert (retry is not None) == keeps_source

@@ -33,7 +33,7 @@ from bleepstore.metadata.commands import (
     PutBucketDocument,
     RekeyVersion,
 )
-from bleepstore.sqlite import writer as module
+from bleepstore.sqlite import writer as writer_module
 from bleepstore.sqlite.command_queue import weight
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.schema import open_writer
@@ -47,19 +47,19 @@ class Watched:
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
-        self.begun = self.commits = 0
+        self.begun = 0
+        self.commits = 0
         self.fault: Exception | None = None
-        self.go = threading.Event()
-        self.go.set()
-        self.standing = threading.Event()
+        self.may_commit = threading.Event()
+        self.may_commit.set()
+        self.in_commit = threading.Event()
 
     def execute(self, sql: str, *values: Any) -> sqlite3.Cursor:
         if sql.startswith("BEGIN"):
             self.begun += 1
         if sql == "COMMIT":
-            self.standing.set()
-            assert self.go.wait(30)
-        if sql == "COMMIT":
+            self.in_commit.set()
+            assert self.may_commit.wait(30)
             self.commits += 1
             if self.fault is not None:
                 fault = self.fault
@@ -72,10 +72,11 @@ class Watched:
 
     async def hold(self, writer: Writer, command: Command) -> asyncio.Future[Any]:
         """Pause the writer in the commit of one command, so that others can be queued."""
-        self.go.clear()
-        self.standing.clear()
+        self.may_commit.clear()
+        self.in_commit.clear()
         future = writer.submit(command)
-        assert await asyncio.to_thread(self.standing.wait, 30)
+        is_in_commit = await asyncio.to_thread(self.in_commit.wait, 30)
+        assert is_in_commit
         return future
 
 
@@ -91,7 +92,7 @@ class Replaced:
 
 
 def sqlite_error(code: int) -> sqlite3.OperationalError:
-    error = sqlite3.OperationalError("as SQLite says it")
+    error = sqlite3.OperationalError("simulated error")
     error.sqlite_errorcode = code
     return error
 
@@ -110,6 +111,7 @@ def put(number: int, *, blob: str | None = None, data: bytes = b"x", **values: A
 
 
 async def settled(*futures: asyncio.Future[Any]) -> list[Any]:
+    """The result or the exception of each future."""
     async with asyncio.timeout(60):
         return await asyncio.gather(*futures, return_exceptions=True)
 
@@ -128,12 +130,13 @@ async def start(tmp_path: Path) -> AsyncIterator[Callable[..., Any]]:
         writer.start()
         writers.append((writer, watched))
         await writer.submit(CreateBucket(id="0", at=0, name="b", owner="o", region="r"))
-        watched.begun = watched.commits = 0
+        watched.begun = 0
+        watched.commits = 0
         return writer, watched
 
     yield begin
     for writer, watched in writers:
-        watched.go.set()
+        watched.may_commit.set()
         await writer.stop()
         watched.close()
 
@@ -143,9 +146,11 @@ async def test_commands_queued_during_a_sync_share_the_next_commit(start: Any) -
     writer, watched = await start(committed=lambda seq, _: seqs.append(seq))
     first = await watched.hold(writer, put(0))
     rest = [writer.submit(put(number)) for number in range(1, 50)]
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [committed.seq for committed in done] == list(range(2, 52))
+
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    assert [committed.seq for committed in results] == list(range(2, 52))
     assert watched.commits == 2
     assert seqs == [1, 2, 51]
 
@@ -154,14 +159,15 @@ async def test_commands_are_applied_in_the_order_of_their_submission(start: Any)
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     now = time.monotonic()
-    etags = [("newest", now + 3), ("older", now + 1), ("oldest", now), ("newer", now + 2)]
-    rest = [writer.submit(replace(put(1, blob=etag), etag=etag), at) for etag, at in etags]
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [committed.seq for committed in done[1:]] == [6, 4, 3, 5]
-    assert watched.execute("SELECT etag FROM current WHERE key = CAST('key-1' AS BLOB)").fetchone() == (
-        "newest",
-    )
+    submitted_at = {"newest": now + 3, "older": now + 1, "oldest": now, "newer": now + 2}
+    rest = [writer.submit(replace(put(1, blob=etag), etag=etag), at) for etag, at in submitted_at.items()]
+
+    watched.may_commit.set()
+    _, newest, older, oldest, newer = await settled(first, *rest)
+
+    assert [oldest.seq, older.seq, newer.seq, newest.seq] == [3, 4, 5, 6]
+    (etag,) = watched.execute("SELECT etag FROM current WHERE key = CAST('key-1' AS BLOB)").fetchone()
+    assert etag == "newest"
 
 
 async def test_command_that_newer_ones_have_overtaken_is_refused(start: Any) -> None:
@@ -170,7 +176,8 @@ async def test_command_that_newer_ones_have_overtaken_is_refused(start: Any) -> 
     await settled(writer.submit(put(0), now))
     with pytest.raises(MetadataBusy, match="newer"):
         writer.submit(put(0, blob="old"), now - 60)
-    assert isinstance((await settled(writer.submit(put(1), now - 0.001)))[0], Committed)
+    (result,) = await settled(writer.submit(put(1), now - 0.001))
+    assert isinstance(result, Committed)
 
 
 async def test_held_writer_applies_nothing_until_it_is_released(start: Any) -> None:
@@ -185,41 +192,50 @@ async def test_held_writer_applies_nothing_until_it_is_released(start: Any) -> N
         await asyncio.sleep(0)
     old = writer.submit(put(0, blob="old"), now + 1)
     assert watched.begun == 0
+
     until[1].set_result(None)
-    done = await settled(old, new)
-    assert [committed.seq for committed in done] == [2, 3]
+    results = await settled(old, new)
+    assert [committed.seq for committed in results] == [2, 3]
 
 
 async def test_no_command_is_answered_before_its_commit(start: Any) -> None:
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     assert not first.done()
-    watched.go.set()
-    assert isinstance((await settled(first))[0], Committed)
+
+    watched.may_commit.set()
+    (result,) = await settled(first)
+    assert isinstance(result, Committed)
 
 
-async def test_exception_in_one_command_leaves_its_group_alone(start: Any) -> None:
+async def test_exception_in_one_command_does_not_fail_its_group(start: Any) -> None:
     """The name of its blob already exists, which no command of this server causes."""
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     rest = [writer.submit(put(1)), writer.submit(put(2, blob="blob-0")), writer.submit(put(3))]
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [type(result) for result in done] == [Committed, Committed, MetadataUnavailable, Committed]
-    assert done[1].seq == 3
-    assert done[3].seq == 4
-    assert isinstance((await settled(writer.submit(put(4))))[0], Committed)
+
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    assert [type(result) for result in results] == [Committed, Committed, MetadataUnavailable, Committed]
+    assert results[1].seq == 3
+    assert results[3].seq == 4
+
+    (result,) = await settled(writer.submit(put(4)))
+    assert isinstance(result, Committed)
 
 
-async def test_refused_command_leaves_its_group_alone(start: Any) -> None:
+async def test_refused_command_does_not_fail_its_group(start: Any) -> None:
     """Wire trap 33."""
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     none_match = Condition(if_none_match=True)
     rest = [writer.submit(put(1)), writer.submit(put(0, condition=none_match)), writer.submit(put(3))]
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [type(result) for result in done] == [Committed, Committed, Refused, Committed]
+
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    assert [type(result) for result in results] == [Committed, Committed, Refused, Committed]
     assert watched.commits == 2
 
 
@@ -230,9 +246,12 @@ async def test_queue_has_a_bound_in_bytes(start: Any) -> None:
     rest = [writer.submit(put(1)), writer.submit(put(2))]
     with pytest.raises(MetadataBusy):
         writer.submit(put(3))
-    watched.go.set()
-    assert all(isinstance(result, Committed) for result in await settled(first, *rest))
-    assert isinstance((await settled(writer.submit(put(3))))[0], Committed)
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+    assert [type(result) for result in results] == [Committed, Committed, Committed]
+
+    (result,) = await settled(writer.submit(put(3)))
+    assert isinstance(result, Committed)
     with pytest.raises(MetadataBusy):
         writer.submit(put(4, data=b"x" * 10_000))
 
@@ -250,9 +269,11 @@ async def test_failed_commit_makes_the_writer_read_only_and_is_not_tried_again(s
     first = await watched.hold(writer, put(0))
     rest = [writer.submit(put(number)) for number in (1, 2)]
     watched.fault = sqlite_error(sqlite3.SQLITE_IOERR_FSYNC)
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [type(result) for result in done] == [MetadataUnavailable, MetadataBusy, MetadataBusy]
+
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    assert [type(result) for result in results] == [MetadataUnavailable, MetadataBusy, MetadataBusy]
     assert watched.commits == 1
     assert writer.has_failed
     with pytest.raises(MetadataBusy, match="read-only"):
@@ -275,33 +296,41 @@ async def test_failed_commit_ends_the_single_retries_of_its_group(start: Any) ->
         raise sqlite_error(sqlite3.SQLITE_IOERR_FSYNC)
 
     watched.execute = fail_next_commit
-    watched.go.set()
-    outcomes = [type(outcome) for outcome in await settled(first, *rest)]
-    assert outcomes == [Committed, MetadataUnavailable, MetadataUnavailable, MetadataBusy]
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    result_types = [type(result) for result in results]
+    assert result_types == [Committed, MetadataUnavailable, MetadataUnavailable, MetadataBusy]
 
 
-async def test_full_disk_in_a_commit_changes_nothing_and_the_writer_goes_on(start: Any) -> None:
+async def test_full_disk_in_a_commit_changes_nothing_and_the_writer_continues(start: Any) -> None:
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     watched.fault = sqlite_error(sqlite3.SQLITE_FULL)
-    watched.go.set()
-    assert isinstance((await settled(first))[0], MetadataFull)
-    (done,) = await settled(writer.submit(put(0)))
-    assert done.seq == 2
+    watched.may_commit.set()
+    (result,) = await settled(first)
+    assert isinstance(result, MetadataFull)
+
+    (committed,) = await settled(writer.submit(put(0)))
+    assert committed.seq == 2
 
 
-async def test_full_disk_in_a_command_changes_nothing_and_the_writer_goes_on(start: Any) -> None:
+async def test_full_disk_in_a_command_changes_nothing_and_the_writer_continues(start: Any) -> None:
     """SQLite reports the full disk in the middle of a group."""
     writer, watched = await start()
     (pages,) = watched.execute("PRAGMA page_count").fetchone()
     watched.execute(f"PRAGMA max_page_count = {pages + 4}")
     first = await watched.hold(writer, put(0))
     rest = [writer.submit(put(1)), writer.submit(put(2, data=b"x" * 60_000)), writer.submit(put(3))]
-    watched.go.set()
-    done = await settled(first, *rest)
-    assert [type(result) for result in done] == [Committed, Committed, MetadataFull, Committed]
+
+    watched.may_commit.set()
+    results = await settled(first, *rest)
+
+    assert [type(result) for result in results] == [Committed, Committed, MetadataFull, Committed]
+
     watched.execute("PRAGMA max_page_count = 1000000")
-    assert isinstance((await settled(writer.submit(put(2, data=b"x" * 60_000))))[0], Committed)
+    (result,) = await settled(writer.submit(put(2, data=b"x" * 60_000)))
+    assert isinstance(result, Committed)
 
 
 def remove(number: int) -> DeleteObject:
@@ -309,79 +338,85 @@ def remove(number: int) -> DeleteObject:
 
 
 @pytest.fixture
-def full(monkeypatch: pytest.MonkeyPatch) -> Callable[[bool], None]:
-    """Call it with ``True`` to make the disk full, so that the reserve cannot be made."""
+def set_disk_full(monkeypatch: pytest.MonkeyPatch) -> Callable[[bool], None]:
+    """While the disk is full, the reserve cannot be created."""
 
     def fallocate(*_: int) -> None:
-        raise OSError(errno.ENOSPC, "no room")
+        raise OSError(errno.ENOSPC, "no free space")
 
-    def be(yes: bool) -> None:
-        if yes:
+    def set_full(is_full: bool) -> None:
+        if is_full:
             monkeypatch.setattr(os, "posix_fallocate", fallocate, raising=False)  # macOS lacks it
         else:
             monkeypatch.undo()
 
-    return be
+    return set_full
 
 
-async def test_on_a_full_disk_objects_can_be_deleted_until_there_is_room(
-    start: Any, full: Callable[[bool], None], tmp_path: Path
+async def test_full_disk_allows_only_deletions_until_there_is_free_space(
+    start: Any, set_disk_full: Callable[[bool], None], tmp_path: Path
 ) -> None:
     writer, watched = await start()
     await settled(*(writer.submit(put(number)) for number in range(3)))
     assert (tmp_path / "reserve").stat().st_size > 0
+
     watched.fault = sqlite_error(sqlite3.SQLITE_FULL)
-    full(True)
+    set_disk_full(True)
     group = await settled(writer.submit(put(3)), writer.submit(remove(0)))
     assert [type(result) for result in group] == [MetadataFull, Deleted]
     assert not (tmp_path / "reserve").exists()
-    more = await settled(writer.submit(put(3)), writer.submit(remove(1)))
-    assert [type(result) for result in more] == [MetadataFull, Deleted]
-    full(False)
-    assert isinstance((await settled(writer.submit(put(3))))[0], Committed)
+
+    next_group = await settled(writer.submit(put(3)), writer.submit(remove(1)))
+    assert [type(result) for result in next_group] == [MetadataFull, Deleted]
+
+    set_disk_full(False)
+    (result,) = await settled(writer.submit(put(3)))
+    assert isinstance(result, Committed)
     keys = watched.execute("SELECT CAST(key AS TEXT) FROM current").fetchall()
     assert keys == [("key-2",), ("key-3",)]
 
 
-async def test_on_a_full_disk_versions_can_be_removed_and_no_markers_made(
-    start: Any, full: Callable[[bool], None]
+async def test_full_disk_allows_deleting_versions_but_no_delete_markers(
+    start: Any, set_disk_full: Callable[[bool], None]
 ) -> None:
     """Markers would use up the reserve, which is needed to delete versions."""
     writer, _ = await start()
     await settled(writer.submit(put(0)), writer.submit(put(1)))
-    await settled(
-        writer.submit(PutBucketDocument(id="v", at=2, bucket=1, name="versioning", body=b"Enabled"))
-    )
-    full(True)
+    enable = PutBucketDocument(id="v", at=2, bucket=1, name="versioning", body=b"Enabled")
+    await settled(writer.submit(enable))
+
+    set_disk_full(True)
     writer._reserve.give()
     remove_version = DeleteObject(id="r", at=3, bucket=1, key="key-0", version="null")
     marker, removed = await settled(writer.submit(remove(0)), writer.submit(remove_version))
     assert isinstance(marker, MetadataFull)
     assert removed.was_there
-    full(False)
-    await settled(
-        writer.submit(PutBucketDocument(id="s", at=4, bucket=1, name="versioning", body=b"Suspended"))
-    )
-    full(True)
+
+    set_disk_full(False)
+    suspend = PutBucketDocument(id="s", at=4, bucket=1, name="versioning", body=b"Suspended")
+    await settled(writer.submit(suspend))
+
+    # Now a marker is allowed only if it replaces the version null.
+    set_disk_full(True)
     writer._reserve.give()
     replaced, marker = await settled(writer.submit(remove(1)), writer.submit(remove(2)))
     assert replaced.was_there
     assert isinstance(marker, MetadataFull)
 
 
-async def test_full_log_is_emptied_for_what_deletes(start: Any, full: Callable[[bool], None]) -> None:
+async def test_full_log_is_emptied_for_deletions(start: Any, set_disk_full: Callable[[bool], None]) -> None:
     emptied: list[bool] = []
     writer, watched = await start(empty_log=lambda: emptied.append(True))
     await settled(*(writer.submit(put(number)) for number in range(2)))
-    full(True)
+    set_disk_full(True)
     writer._reserve.give()
     watched.fault = sqlite_error(sqlite3.SQLITE_FULL)
-    done = await settled(writer.submit(remove(0)), writer.submit(remove(1)))
-    assert [type(result) for result in done] == [Deleted, Deleted]
+    results = await settled(writer.submit(remove(0)), writer.submit(remove(1)))
+    assert [type(result) for result in results] == [Deleted, Deleted]
     assert emptied == [True]
 
 
-async def test_deletes_that_have_no_room_together_are_applied_one_by_one(start: Any) -> None:
+async def test_deletions_that_do_not_fit_together_are_applied_one_by_one(start: Any) -> None:
     writer, watched = await start()
     await settled(*(writer.submit(put(number)) for number in range(4)))
     first = await watched.hold(writer, put(4))
@@ -389,34 +424,42 @@ async def test_deletes_that_have_no_room_together_are_applied_one_by_one(start: 
     execute = watched._connection.execute
     removed = 0
 
-    def without_room(sql: str, *values: Any) -> sqlite3.Cursor:
+    def fail_second_deletion(sql: str, *values: Any) -> sqlite3.Cursor:
         nonlocal removed
-        removes = sql.startswith("DELETE FROM current")
-        removed = 0 if sql.startswith("BEGIN") else removed + removes
-        if removes and removed > 1:
-            raise sqlite_error(sqlite3.SQLITE_FULL)
+        if sql.startswith("BEGIN"):
+            removed = 0
+        if sql.startswith("DELETE FROM current"):
+            removed += 1
+            if removed > 1:
+                raise sqlite_error(sqlite3.SQLITE_FULL)
         return execute(sql, *values)
 
-    watched._connection = Replaced(watched._connection, without_room)
-    watched.go.set()
-    assert all(isinstance(result, Deleted) for result in (await settled(first, *rest))[1:])
+    watched._connection = Replaced(watched._connection, fail_second_deletion)
+    watched.may_commit.set()
+    _, *results = await settled(first, *rest)
+
+    assert [type(result) for result in results] == [Deleted] * 4
 
 
-async def test_free_pages_of_the_database_count_as_room(
-    start: Any, full: Callable[[bool], None], monkeypatch: pytest.MonkeyPatch
+async def test_free_pages_of_the_database_count_as_free_space(
+    start: Any, set_disk_full: Callable[[bool], None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     writer, _ = await start()
-    full(True)
+    set_disk_full(True)
     writer._reserve.give()
-    assert isinstance((await settled(writer.submit(put(0))))[0], MetadataFull)
-    monkeypatch.setattr(module, "SPARE_PAGES", -1)
-    assert isinstance((await settled(writer.submit(put(0))))[0], Committed)
+    (result,) = await settled(writer.submit(put(0)))
+    assert isinstance(result, MetadataFull)
+
+    monkeypatch.setattr(writer_module, "SPARE_PAGES", -1)
+    (result,) = await settled(writer.submit(put(0)))
+    assert isinstance(result, Committed)
 
 
-async def test_a_log_whose_index_cannot_grow_is_written_again_with_the_room_that_was_kept(start: Any) -> None:
+async def test_commit_is_repeated_with_the_reserve_if_the_log_index_cannot_grow(start: Any) -> None:
     writer, watched = await start()
     watched.fault = sqlite_error(sqlite3.SQLITE_IOERR_SHMSIZE)
-    assert (await settled(writer.submit(put(0))))[0].seq == 2
+    (committed,) = await settled(writer.submit(put(0)))
+    assert committed.seq == 2
     assert watched.commits == 2
 
 
@@ -424,43 +467,55 @@ async def test_database_that_another_tool_has_locked_is_busy_for_the_whole_group
     start: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The group waits once, not once for each command, and the event loop does not wait."""
-    monkeypatch.setattr(module, "LOCK_TIMEOUT", 0.05)
+    monkeypatch.setattr(writer_module, "LOCK_TIMEOUT", 0.05)
     writer, watched = await start()
     first = await watched.hold(writer, put(0))
     rest = [writer.submit(put(number)) for number in range(1, 20)]
-    watched.go.set()
+    watched.may_commit.set()
     other = sqlite3.connect(tmp_path / "metadata.db", isolation_level=None, timeout=30)
-    assert isinstance((await settled(first))[0], Committed)
+    (result,) = await settled(first)
+    assert isinstance(result, Committed)
+
     other.execute("BEGIN IMMEDIATE")
-    more = [writer.submit(put(number)) for number in range(20, 40)]
-    assert {type(result) for result in await settled(*more)} == {MetadataBusy}
+    while_locked = await settled(*(writer.submit(put(number)) for number in range(20, 40)))
+    assert {type(result) for result in while_locked} == {MetadataBusy}
+
     other.close()
-    assert {type(result) for result in await settled(*rest)} == {Committed}
-    assert isinstance((await settled(writer.submit(put(40))))[0], Committed)
+    before_the_lock = await settled(*rest)
+    assert {type(result) for result in before_the_lock} == {Committed}
+
+    (result,) = await settled(writer.submit(put(40)))
+    assert isinstance(result, Committed)
 
 
-async def test_group_waits_for_a_lock_that_goes(start: Any, tmp_path: Path) -> None:
+async def test_group_waits_until_a_lock_is_released(start: Any, tmp_path: Path) -> None:
     writer, watched = await start()
     other = sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)
     other.execute("BEGIN IMMEDIATE")
     begun = watched.begun
-    result = writer.submit(put(0))
+    waiting = writer.submit(put(0))
     async with asyncio.timeout(60):
         while watched.begun < begun + 3:
             await asyncio.sleep(0)
     other.close()
-    assert isinstance((await settled(result))[0], Committed)
+
+    (result,) = await settled(waiting)
+    assert isinstance(result, Committed)
 
 
 async def test_missing_database_file_refuses_commands_until_it_is_back(start: Any, tmp_path: Path) -> None:
     """SQLite would continue to write to the open file, where the data would be lost."""
     writer, _ = await start()
     file = tmp_path / "metadata.db"
+
     away = file.rename(tmp_path / "away")
-    moved = await settled(writer.submit(put(1)))
-    file.touch()
-    replaced = await settled(writer.submit(put(1)))
-    assert [type(result) for result in moved + replaced] == [MetadataBusy, MetadataBusy]
+    (result,) = await settled(writer.submit(put(1)))
+    assert type(result) is MetadataBusy
+
+    file.touch()  # a different file is in its place
+    (result,) = await settled(writer.submit(put(1)))
+    assert type(result) is MetadataBusy
+
     away.rename(file)
     (result,) = await settled(writer.submit(put(1)))
     assert isinstance(result, Committed)
@@ -473,10 +528,14 @@ async def test_callers_of_a_writer_that_hangs_are_answered(start: Any) -> None:
     second = writer.submit(put(1))
     writer.give_up(time.monotonic() - 60)
     assert not first.done()
+
     writer.give_up(time.monotonic() + 60)
-    assert [type(result) for result in await settled(first, second)] == [MetadataOutage, MetadataBusy]
-    watched.go.set()
-    assert isinstance((await settled(writer.submit(put(2))))[0], Committed)
+    results = await settled(first, second)
+    assert [type(result) for result in results] == [MetadataOutage, MetadataBusy]
+
+    watched.may_commit.set()
+    (result,) = await settled(writer.submit(put(2)))
+    assert isinstance(result, Committed)
     keys = watched.execute("SELECT CAST(key AS TEXT) FROM current").fetchall()
     assert keys == [("key-0",), ("key-2",)]
 
@@ -489,9 +548,11 @@ async def test_stop_applies_queued_commands(start: Any) -> None:
     await asyncio.sleep(0)
     with pytest.raises(MetadataUnavailable, match="stopped"):
         writer.submit(put(600))
-    watched.go.set()
+    watched.may_commit.set()
     await stopping
-    assert all(isinstance(result, Committed) for result in await settled(first, *rest))
+
+    results = await settled(first, *rest)
+    assert {type(result) for result in results} == {Committed}
 
 
 async def test_answers_of_cancelled_callers_are_dropped(start: Any) -> None:
@@ -499,7 +560,8 @@ async def test_answers_of_cancelled_callers_are_dropped(start: Any) -> None:
     first = await watched.hold(writer, put(0))
     second = writer.submit(put(1))
     first.cancel()
-    watched.go.set()
-    assert isinstance((await settled(second))[0], Committed)
+    watched.may_commit.set()
+    (result,) = await settled(second)
+    assert isinstance(result, Committed)
     rows = watched.execute("SELECT count(*) FROM current").fetchone()
     assert rows == (2,)

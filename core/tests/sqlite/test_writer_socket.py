@@ -22,8 +22,9 @@ async def test_socket_has_mode_0600_and_is_removed_on_stop(tmp_path: Path) -> No
     server = CommandServer(tmp_path / "socket", Submit())
     await server.start()
     assert stat.S_IMODE((tmp_path / "socket").stat().st_mode) == 0o600
+
     await server.stop()
-    await server.stop()
+    await server.stop()  # a second stop does nothing
     assert not (tmp_path / "socket").exists()
     with pytest.raises(OSError):
         await CommandClient.connect(tmp_path / "socket")
@@ -36,7 +37,8 @@ async def test_socket_of_a_dead_writer_is_replaced(tmp_path: Path) -> None:
     server = CommandServer(tmp_path / "socket", Submit())
     await server.start()
     client = await CommandClient.connect(tmp_path / "socket")
-    assert await outcome(client.submit(command())) is None
+    result = await outcome(client.submit(command()))
+    assert result is None
     await client.close()
     await server.stop()
 
@@ -52,6 +54,7 @@ async def test_path_may_be_longer_than_an_address(
     server = CommandServer(folder / "socket", Submit())
     await server.start()
     client = await CommandClient.connect(folder / "socket")
-    assert await outcome(client.submit(command())) is None
+    result = await outcome(client.submit(command()))
+    assert result is None
     await client.close()
     await server.stop()
