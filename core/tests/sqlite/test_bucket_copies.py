@@ -60,6 +60,16 @@ async def finish(store, target):
     return (await store.engine.copy_reads.copy(target)).bucket
 
 
+async def new_snapshot(store, source):
+    """A finished snapshot with the name "monday"."""
+    return await finish(store, await begin(store, source))
+
+
+async def new_fork(store, source):
+    """A finished fork with the name "trial"."""
+    return await finish(store, await begin(store, source, "trial", is_fork=True))
+
+
 async def drop(store, target):
     await store.apply(DropBucket, target=target)
     while not await store.apply(DropRows, target=target, rows=2):
@@ -73,28 +83,34 @@ async def etags(store, bucket):
 
 async def test_snapshot_has_the_objects_of_its_moment_while_clients_write(store, bucket):
     before = await etags(store, bucket)
+
     target = await begin(store, bucket)
     await store.put(bucket, "a")
     await store.put(bucket, "bb")
-    assert not await store.apply(CopyRows, target=target, rows=1)
+    is_finished = await store.apply(CopyRows, target=target, rows=1)
+    assert not is_finished
     await store.delete(bucket, "b")
-    await store.apply(
-        RenameObject, bucket=bucket.id, key="z", source="c", seq=(await store.object(bucket, "c")).seq
-    )
+    source = await store.object(bucket, "c")
+    await store.apply(RenameObject, bucket=bucket.id, key="z", source="c", seq=source.seq)
     snapshot = await finish(store, target)
+
     assert await etags(store, snapshot) == before
-    assert (await store.object(snapshot, "b", data=True)).data == b"small"
-    assert [span.blob for span in await store.spans(await store.object(snapshot, "c"))] == ["c1", "c2"]
+    inline = await store.object(snapshot, "b", data=True)
+    assert inline.data == b"small"
+    multipart = await store.object(snapshot, "c")
+    assert [span.blob for span in await store.spans(multipart)] == ["c1", "c2"]
     assert await store.engine.is_counted(snapshot)
 
 
 async def test_blobs_become_garbage_after_their_last_holder(store, bucket):
-    snapshot = await finish(store, await begin(store, bucket))
-    fork = await finish(store, await begin(store, snapshot, "trial", is_fork=True))
+    snapshot = await new_snapshot(store, bucket)
+    fork = await new_fork(store, snapshot)
     for key in "abcd":
         await store.delete(bucket, key)
+
     await drop(store, snapshot.id)
     assert await store.garbage() == []
+
     await drop(store, fork.id)
     assert sorted(await store.garbage()) == ["a", "c1", "c2"]
     for table in ("blobs", "inline", "segments", "parts", "current", "bucket_copies", "copied_keys"):
@@ -103,7 +119,7 @@ async def test_blobs_become_garbage_after_their_last_holder(store, bucket):
 
 
 async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(store, bucket):
-    snapshot = await finish(store, await begin(store, bucket))
+    snapshot = await new_snapshot(store, bucket)
     engine = store.engine
     assert await engine.bucket(snapshot.name) == snapshot
     assert await engine.bucket("photos@monday") is None
@@ -117,7 +133,7 @@ async def test_hidden_bucket_is_not_found_by_a_spelled_name_and_takes_no_writes(
 
 async def test_snapshot_is_found_by_its_name_and_by_its_version(store, bucket):
     reads = store.engine.copy_reads
-    _ = await finish(store, await begin(store, bucket))
+    await new_snapshot(store, bucket)
     (snapshot,) = await reads.snapshots(bucket)
     assert await reads.snapshot(bucket, "monday") == snapshot
     assert await reads.snapshot(bucket, snapshot.origin.version) == snapshot
@@ -144,8 +160,9 @@ async def test_fork_has_no_acls_and_owns_only_objects_that_its_owner_could_read(
 ):
     acl = f'[1,"other",[["{OWNER}","{permission}"]]]'.encode()
     await store.put(bucket, "e", properties=ObjectProperties(owner="other", acl=acl))
-    fork = await finish(store, await begin(store, bucket, "trial", is_fork=True))
-    assert (await store.object(fork, "e")).properties == ObjectProperties(owner=owner)
+    fork = await new_fork(store, bucket)
+    forked = await store.object(fork, "e")
+    assert forked.properties == ObjectProperties(owner=owner)
 
 
 async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, bucket):
@@ -157,16 +174,24 @@ async def test_running_copy_counts_in_full_for_the_quota_of_the_account(store, b
     await store.put(bucket, "e")
     with refused(Reason.QUOTA_EXCEEDED):
         await store.put(bucket, "f")
-    assert await store.engine.is_counted(await finish(store, target))
+
+    snapshot = await finish(store, target)
+    assert await store.engine.is_counted(snapshot)
     assert len(await store.engine.copy_reads.snapshots(bucket)) == 1
 
 
-@pytest.mark.parametrize(("quota", "reserved"), [(9, 4), (15, 5)])
+@pytest.mark.parametrize(
+    ("quota", "reserved"), [pytest.param(9, 4, id="near the quota"), pytest.param(15, 5, id="far from it")]
+)
 async def test_latest_versions_are_counted_only_near_the_quota(store, bucket, quota, reserved):
     await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
     await store.put(bucket, "a")
     await store.apply(SetQuota, owner=OWNER, bucket=0, max_objects=quota, max_bytes=None)
-    assert (await store.engine.copy_reads.copy(await begin(store, bucket))).remaining == reserved
+
+    target = await begin(store, bucket)
+
+    copy = await store.engine.copy_reads.copy(target)
+    assert copy.remaining == reserved
 
 
 async def test_source_has_a_limited_number_of_running_copies(store, bucket):
@@ -177,17 +202,19 @@ async def test_source_has_a_limited_number_of_running_copies(store, bucket):
 
 
 async def test_rows_of_a_dropped_snapshot_wait_for_the_fork_that_reads_them(store, bucket):
-    snapshot = await finish(store, await begin(store, bucket))
+    snapshot = await new_snapshot(store, bucket)
     target = await begin(store, snapshot, "trial", is_fork=True)
     await store.apply(DropBucket, target=snapshot.id)
     with refused(Reason.BUCKET_STATE):
         await store.apply(DropRows, target=snapshot.id, rows=10)
-    assert await etags(store, await finish(store, target)) == await etags(store, bucket)
+
+    fork = await finish(store, target)
+    assert await etags(store, fork) == await etags(store, bucket)
 
 
 async def test_only_copies_are_dropped_and_a_bucket_with_snapshots_is_not_deleted(store):
     empty = await store.make_bucket()
-    await finish(store, await begin(store, empty))
+    await new_snapshot(store, empty)
     with refused(Reason.BUCKET_STATE):
         await store.apply(DropBucket, target=empty.id)
     with refused(Reason.BUCKET_NOT_EMPTY):
@@ -195,16 +222,19 @@ async def test_only_copies_are_dropped_and_a_bucket_with_snapshots_is_not_delete
 
 
 async def test_version_is_restored_from_a_snapshot_of_the_same_bucket(store, bucket):
-    snapshot = await finish(store, await begin(store, bucket))
+    snapshot = await new_snapshot(store, bucket)
     other = await store.make_bucket("other")
     old = await store.object(bucket, "c")
     await store.delete(bucket, "c")
+
     values = {"key": "c", "seq": old.seq, "latest": 0, "snapshot": snapshot.id}
     with refused(Reason.SOURCE_CHANGED):
         await store.apply(RestoreVersion, bucket=other.id, **values)
     await store.apply(RestoreVersion, bucket=bucket.id, **values)
     await drop(store, snapshot.id)
-    assert (await store.object(bucket, "c")).etag == old.etag
+
+    restored = await store.object(bucket, "c")
+    assert restored.etag == old.etag
     assert await store.garbage() == []
 
 
@@ -230,16 +260,19 @@ def new_state(db, keys):
 
 
 def test_damaged_row_does_not_stop_a_fork(new_database):
-    state = new_state(db := new_database(), "a")
+    db = new_database()
+    state = new_state(db, "a")
     db.execute("UPDATE current SET attributes = '[{', acl = X'5b', blob = 'a'")
     target = state.apply(BeginCopy(id="0", at=1, source=1, is_fork=True, name="trial"))
-    assert state.apply(CopyRows(id="0", at=1, target=target, rows=10))
+    is_finished = state.apply(CopyRows(id="0", at=1, target=target, rows=10))
+    assert is_finished
     assert db.execute("SELECT owner FROM current WHERE bucket_id = ?", (target,)).fetchall() == [("other",)]
 
 
 def test_work_of_a_page_does_not_grow_with_the_bucket(new_database):
     def instructions(objects):
-        state = new_state(db := new_database(), map(str, range(objects)))
+        db = new_database()
+        state = new_state(db, map(str, range(objects)))
         stamp = {"id": "0", "at": 1}
         counts = []
         target = state.seq + 1
@@ -262,23 +295,30 @@ def test_dropped_fork_settles_no_restores(new_database):
     """The task of cold storage may have chosen the fork before it was dropped."""
     db = new_database()
     stamp = {"id": "0", "at": 1}
-    (state := State(db)).apply(MarkForTests(**stamp))
+    state = State(db)
+    state.apply(MarkForTests(**stamp))
     state.save()
     state = new_state(db, "a")
     fork = state.apply(BeginCopy(**stamp, source=1, is_fork=True, name="trial"))
     state.apply(CopyRows(**stamp, target=fork, rows=10))
     state.apply(StartRestore(**stamp, bucket=fork, key="a", seq=5, duration=1, days=1))
     state.apply(DropBucket(**stamp, target=fork))
-    assert state.apply(SettleRestores(id="0", at=9, bucket=fork)) == {"completed": 0, "expired": 0}
+
+    settled = state.apply(SettleRestores(id="0", at=9, bucket=fork))
+
+    assert settled == {"completed": 0, "expired": 0}
 
 
 def test_copied_annotations_leave_the_reservation_of_a_quota(new_database):
-    state = new_state(db := new_database(), "ab")
+    db = new_database()
+    state = new_state(db, "ab")
     stamp = {"id": "0", "at": 1}
     state.apply(SetQuota(**stamp, owner=OWNER, max_bytes=10**6))
     annotation = Annotation(name="n", size=1, etag="e", modified=1, blob="note")
     state.apply(PutAnnotation(**stamp, bucket=1, key="a", seq=5, annotation=annotation, data=b"x"))
     target = state.apply(BeginCopy(**stamp, source=1, is_fork=False, name="monday"))
     state.apply(CopyRows(**stamp, target=target, rows=1))
-    left = db.execute(f"SELECT size + {OF_VERSION} FROM current WHERE key = X'62'").fetchall()
-    assert db.execute("SELECT bytes FROM bucket_copies").fetchall() == left
+
+    # Only the key "b" is still to be copied.
+    uncopied_bytes = db.execute(f"SELECT size + {OF_VERSION} FROM current WHERE key = X'62'").fetchall()
+    assert db.execute("SELECT bytes FROM bucket_copies").fetchall() == uncopied_bytes

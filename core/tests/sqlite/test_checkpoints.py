@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from bleepstore.sqlite import checkpoints as module
+from bleepstore.sqlite import checkpoints as checkpoints_module
 from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.schema import connect, open_writer
@@ -18,20 +18,21 @@ class Folds:
     """Checkpoints that are counted and can be paused."""
 
     def __init__(self, path: Path, monkeypatch: pytest.MonkeyPatch, *, durable: bool = False) -> None:
-        monkeypatch.setattr(module, "INTERVAL", 0.001)
+        monkeypatch.setattr(checkpoints_module, "INTERVAL", 0.001)
         self.writing = open_writer(path, durable=durable, new_store_id=lambda: "store")
-        self.seen: list[str] = []
+        self.runners: list[str] = []
+        """Who ran each checkpoint: "writer" or "thread"."""
         self.begun = threading.Semaphore(0)
-        self.go = threading.Event()
-        self.go.set()
+        self.may_continue = threading.Event()
+        self.may_continue.set()
         fold = Checkpoints._fold
 
         def watched(
             checkpoints: Checkpoints, connection: sqlite3.Connection, mode: str = "PASSIVE"
         ) -> tuple[int, int]:
-            self.seen.append("writer" if connection is self.writing else "thread")
+            self.runners.append("writer" if connection is self.writing else "thread")
             self.begun.release()
-            assert self.go.wait(30)
+            assert self.may_continue.wait(30)
             return fold(checkpoints, connection, mode)
 
         monkeypatch.setattr(Checkpoints, "_fold", watched)
@@ -44,14 +45,18 @@ class Folds:
             self.writing.execute("UPDATE state SET seq = seq + 1")
             self.checkpoints.committed()
 
-    def folded(self) -> None:
+    def begins_within(self, seconds: float) -> bool:
+        """Wait for the start of the next checkpoint."""
+        return self.begun.acquire(timeout=seconds)
+
+    def wait_for_checkpoint(self) -> None:
         """Wait until the thread has run a whole checkpoint."""
-        assert self.begun.acquire(timeout=30)
+        assert self.begins_within(seconds=30)
         with self.checkpoints._folding:
             pass
 
     def close(self) -> None:
-        self.go.set()
+        self.may_continue.set()
         self.checkpoints.close()
         self.reading.close()
         self.writing.close()
@@ -59,69 +64,70 @@ class Folds:
 
 @pytest.fixture
 def folds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Callable[[], Folds]]:
-    made: list[Folds] = []
+    created: list[Folds] = []
 
     def make() -> Folds:
-        made.append(Folds(tmp_path / "metadata.db", monkeypatch))
-        return made[-1]
+        created.append(Folds(tmp_path / "metadata.db", monkeypatch))
+        return created[-1]
 
     yield make
-    for one in made:
-        one.close()
+    for store in created:
+        store.close()
 
 
 def test_no_checkpoint_starts_before_two_commits_since_the_last(folds: Callable[[], Folds]) -> None:
     """SQLite before 3.51.3 can lose pages if the log is reset while a checkpoint starts."""
     store = folds()
     store.commit()
-    assert not store.begun.acquire(timeout=0.1)
+    assert not store.begins_within(seconds=0.1)
     store.commit()
-    store.folded()
+    store.wait_for_checkpoint()
     store.commit()
-    assert not store.begun.acquire(timeout=0.1)
+    assert not store.begins_within(seconds=0.1)
     store.commit()
-    assert store.begun.acquire(timeout=30)
+    assert store.begins_within(seconds=30)
 
 
 def test_no_checkpoint_starts_after_commits_that_wrote_nothing(folds: Callable[[], Folds]) -> None:
     """The log is then still complete, and the next write resets it. Refused commands make such commits."""
     store = folds()
     store.commit(2)
-    store.folded()
+    store.wait_for_checkpoint()
     for _ in range(3):
         store.writing.execute("UPDATE state SET seq = seq")
         store.checkpoints.committed()
-    assert not store.begun.acquire(timeout=0.1)
+    assert not store.begins_within(seconds=0.1)
     store.commit()
-    assert store.begun.acquire(timeout=30)
+    assert store.begins_within(seconds=30)
 
 
 def test_log_is_folded_after_the_folder_was_moved(folds: Callable[[], Folds], tmp_path: Path) -> None:
     store = folds()
-    (moved := tmp_path.with_name("moved")).mkdir()
+    moved = tmp_path.with_name("moved")
+    moved.mkdir()
     for path in list(tmp_path.iterdir()):
         path.rename(moved / path.name)
     tmp_path.rmdir()
-    for _ in range(2):  # what fails in the thread is seen by the next one
+    for _ in range(2):  # if the first checkpoint ends the thread, the second one never starts
         store.commit(2)
-        store.folded()
+        store.wait_for_checkpoint()
 
 
 def test_commits_do_not_wait_for_a_checkpoint(folds: Callable[[], Folds]) -> None:
     store = folds()
-    store.go.clear()
+    store.may_continue.clear()
     store.commit(2)
-    assert store.begun.acquire(timeout=30)
+    assert store.begins_within(seconds=30)
     store.commit(100)
-    assert store.seen == ["thread"]
+    assert store.runners == ["thread"]
 
 
-def test_a_long_log_is_finished_by_the_writer_and_begins_anew(
+def test_long_log_is_checkpointed_by_the_writer_and_then_reused(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(module, "LOG_PAGES", 50)
+    monkeypatch.setattr(checkpoints_module, "LOG_PAGES", 50)
     store = folds()
-    while "writer" not in store.seen:
+    while "writer" not in store.runners:
         store.commit()
     size = (tmp_path / "metadata.db-wal").stat().st_size
     store.commit(10)
@@ -135,14 +141,14 @@ def test_writer_runs_no_checkpoint_while_a_long_read_holds_the_log(
     store = folds()
     store.reading.execute("BEGIN")
     store.reading.execute("SELECT * FROM state").fetchall()
-    for turn in range(3 + module.MAX_ATTEMPTS):
+    for turn in range(3 + checkpoints_module.MAX_ATTEMPTS):
         store.commit(2)
-        store.folded()
+        store.wait_for_checkpoint()
         if turn == 1:
-            monkeypatch.setattr(module, "LOG_PAGES", 1)
-    assert "writer" not in store.seen
+            monkeypatch.setattr(checkpoints_module, "LOG_PAGES", 1)
+    assert "writer" not in store.runners
     store.reading.execute("COMMIT")
-    while "writer" not in store.seen:
+    while "writer" not in store.runners:
         store.commit()
 
 
@@ -153,8 +159,9 @@ def test_failed_checkpoint_is_logged_once(
     store.checkpoints._connection.close()
     for _ in range(3):
         store.commit(2)
-        store.folded()
-    assert [record.message.split(",")[0] for record in caplog.records] == ["a checkpoint failed"]
+        store.wait_for_checkpoint()
+    (message,) = caplog.messages
+    assert "checkpoint failed" in message
 
 
 def test_log_that_was_emptied_is_written_from_its_beginning(
@@ -163,64 +170,64 @@ def test_log_that_was_emptied_is_written_from_its_beginning(
     store = folds()
     log = tmp_path / "metadata.db-wal"
     store.commit()
-    first = log.read_bytes()[:32]
+    first_header = log.read_bytes()[:32]
     store.checkpoints.empty_log()
     store.commit()
-    assert log.read_bytes()[:32] != first
+    assert log.read_bytes()[:32] != first_header
 
 
-def test_full_disk_lets_the_log_make_the_database_no_longer_than_the_reserve(
+def test_log_grows_the_database_by_at_most_the_reserve_on_a_full_disk(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A longer database would make checkpoints and deletions impossible."""
-    monkeypatch.setattr(module, "GROWTH", 100_000)
+    monkeypatch.setattr(checkpoints_module, "GROWTH", 100_000)
     monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
     store = folds()
     store.commit(2)
-    store.folded()
-    monkeypatch.setattr(module, "INTERVAL", 60)
+    store.wait_for_checkpoint()
+    monkeypatch.setattr(checkpoints_module, "INTERVAL", 60)
     longest = 0
     for number in range(100):
         store.writing.execute("INSERT INTO inline VALUES (?, 0, zeroblob(20000))", (str(number),))
         store.checkpoints.committed()
         longest = max(longest, store.checkpoints._growth())
-    assert "writer" in store.seen
+    assert "writer" in store.runners
     assert longest <= 100_000
 
 
 @pytest.mark.parametrize("durable", [True, False])
-def test_log_gets_its_length_only_where_commits_are_synced(
+def test_log_is_lengthened_only_if_commits_are_synced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, durable: bool
 ) -> None:
     store = Folds(tmp_path / "metadata.db", monkeypatch, durable=durable)
     store.commit(2)
-    store.folded()
-    assert (
-        store.checkpoints._path.with_name("metadata.db-wal").stat().st_size == module.LOG_BYTES
-    ) == durable
+    store.wait_for_checkpoint()
+    is_lengthened = (tmp_path / "metadata.db-wal").stat().st_size == checkpoints_module.LOG_BYTES
+    assert is_lengthened == durable
     store.close()
 
 
 def test_log_keeps_its_length_on_a_nearly_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "ROOMY", 1 << 40)
+    monkeypatch.setattr(checkpoints_module, "ROOMY", 1 << 40)
     path = tmp_path / "metadata.db"
     writing = open_writer(path, durable=False, new_store_id=lambda: "store")
     log = path.with_name("metadata.db-wal")
-    module.lengthen(log)
-    assert log.stat().st_size < module.LOG_BYTES
+    checkpoints_module.lengthen(log)
+    assert log.stat().st_size < checkpoints_module.LOG_BYTES
     writing.close()
 
 
-def test_the_log_has_its_length_at_once_and_what_is_in_it_stays(tmp_path: Path) -> None:
+def test_lengthened_log_has_its_full_size_and_keeps_its_commits(tmp_path: Path) -> None:
     path = tmp_path / "metadata.db"
     writing = open_writer(path, durable=False, new_store_id=lambda: "store")
     writing.execute("PRAGMA wal_autocheckpoint = 0")
     writing.execute("UPDATE state SET seq = 7")
     log = path.with_name("metadata.db-wal")
-    module.lengthen(log)
-    assert log.stat().st_size == module.LOG_BYTES
+    checkpoints_module.lengthen(log)
+    assert log.stat().st_size == checkpoints_module.LOG_BYTES
     writing.execute("UPDATE state SET feature_level = 1")
-    assert log.stat().st_size == module.LOG_BYTES
+    assert log.stat().st_size == checkpoints_module.LOG_BYTES
+
     copy = tmp_path / "after a crash"
     copy.mkdir()
     for file in (path, log):
@@ -236,7 +243,8 @@ def test_checkpoint_on_a_full_disk_is_repeated_with_the_space_of_the_reserve(
 ) -> None:
     store = folds()
     reserve = store.checkpoints._reserve
-    assert reserve.keep()
+    is_kept = reserve.keep()
+    assert is_kept
 
     class FullDisk:
         def execute(self, statement: str) -> sqlite3.Cursor:
@@ -254,7 +262,7 @@ def test_checkpoint_on_a_full_disk_is_repeated_with_the_space_of_the_reserve(
 def test_long_log_is_shortened_if_the_disk_has_little_space(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
-    monkeypatch.setattr(module, "LOG_BYTES", 100_000)
+    monkeypatch.setattr(checkpoints_module, "LOG_BYTES", 100_000)
     monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
     store = folds()
     log = tmp_path / "metadata.db-wal"

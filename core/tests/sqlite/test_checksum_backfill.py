@@ -22,7 +22,7 @@ DROP_CHECKSUMS = "".join(f"DROP TABLE {table}_seals;" for table in CHECKSUMMED) 
 
 @pytest.fixture
 async def store(tmp_path, monkeypatch):
-    """It has a key with many versions, and it fills only when the test says so."""
+    """A store with many versions of one key. Only the test's own commands add missing checksums."""
 
     async def no_filling(*_):
         pass
@@ -47,27 +47,43 @@ async def run_older_release(store, tmp_path, script):
 
 
 async def progress(store):
-    (value,) = (one.value for one in await store.engine.measures() if one.name == "checksum_progress_ratio")
+    (value,) = (
+        measure.value
+        for measure in await store.engine.measures()
+        if measure.name == "checksum_progress_ratio"
+    )
     return value
 
 
 @pytest.mark.parametrize(
-    "script", [DROP_CHECKSUMS, "UPDATE current SET modified = 5; UPDATE history SET since = 5"]
+    "script",
+    [
+        pytest.param(DROP_CHECKSUMS, id="no checksums"),
+        pytest.param(
+            "UPDATE current SET modified = 5; UPDATE history SET since = 5", id="outdated checksums"
+        ),
+    ],
 )
-async def test_fill_beside_writes_and_restarts_gives_every_row_a_checksum(store, tmp_path, script):
+async def test_fill_during_writes_and_restarts_gives_every_row_a_checksum(store, tmp_path, script):
     await run_older_release(store, tmp_path, script)
     chance = random.Random(1)
-    history = []
-    while (part := await progress(store)) < 1:
-        history.append(part)
+    ratios = []
+    while (ratio := await progress(store)) < 1:
+        ratios.append(ratio)
         await store.apply(FillChecksums, total=40)
         key = chance.choice("abcddddefghij")
-        await (store.put if chance.random() < 0.6 else store.delete)(store.bucket, key)
-        if len(history) % 5 == 0:
+        if chance.random() < 0.6:
+            await store.put(store.bucket, key)
+        else:
+            await store.delete(store.bucket, key)
+        if len(ratios) % 5 == 0:
             await store.reopen()
         assert not await store.engine.find_damage()
-    assert history == sorted(history)
-    assert history[0] == 0 < history[-1]
+    assert ratios == sorted(ratios)
+    assert ratios[0] == 0
+    assert ratios[-1] > 0
+
+    # Every row has a checksum now, so every change is found.
     with closing(sqlite3.connect(tmp_path / "metadata.db")) as database, database:
         changed = database.execute("UPDATE history SET modified = 1").rowcount
     assert len(await store.engine.find_damage()) == changed

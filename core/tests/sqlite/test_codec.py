@@ -121,34 +121,32 @@ def test_every_command_can_be_encoded_and_applied() -> None:
 @patient
 @given(any_value)
 def test_encoded_commands_decode_to_equal_values(value: Any) -> None:
-    again = decode(encode(value))
-    assert again == value
-    assert type(again) is type(value)
+    decoded = decode(encode(value))
+    assert decoded == value
+    assert type(decoded) is type(value)
 
 
 @patient
 @given(any_command)
-def test_a_command_comes_back_as_a_command(command: Command) -> None:
+def test_decode_command_returns_the_encoded_command(command: Command) -> None:
     assert decode_command(memoryview(encode(command))) == command
 
 
 @patient
 @given(any_value, any_value)
-def test_values_are_equal_where_their_bytes_are(one: Any, two: Any) -> None:
-    assert (one == two) is (encode(one) == encode(two))
+def test_values_are_equal_exactly_if_their_encodings_are(first: Any, second: Any) -> None:
+    assert (first == second) is (encode(first) == encode(second))
 
 
 @patient
 @given(st.dictionaries(st.text(max_size=5), st.text(max_size=5), min_size=2), st.randoms())
-def test_encoding_does_not_depend_on_the_order_of_a_mapping(
-    given_headers: dict[str, str], chance: Any
-) -> None:
-    items = list(given_headers.items())
+def test_encoding_does_not_depend_on_the_order_of_a_mapping(headers: dict[str, str], chance: Any) -> None:
+    items = list(headers.items())
     chance.shuffle(items)
-    assert encode(Attributes(headers=dict(items))) == encode(Attributes(headers=given_headers))
+    assert encode(Attributes(headers=dict(items))) == encode(Attributes(headers=headers))
 
 
-def test_lists_and_buffers_are_encoded_as_what_they_equal() -> None:
+def test_lists_are_encoded_like_tuples_and_buffers_like_bytes() -> None:
     assert encode([1, [b"2"]]) == encode((1, (bytearray(b"2"),)))
 
 
@@ -203,11 +201,13 @@ def test_origin_and_replica_are_the_last_fields_and_raise_the_level(kind: type[A
     added_later = ("annotations_of", "expected", "kept_in")
     names = tuple(name for name in codec.FIELDS[kind] if name not in added_later)
     assert names[-len(last) :] == last
+
     required = {field.name: None for field in fields(kind) if field.default is field.default_factory}
     if "properties" in required:
         required["properties"] = ObjectProperties(owner="o")
     command = kind(**required)
     assert command.level == level
+
     command.origin = "who ip id"
     assert command.level == commands.EVENT_LEVEL
     announced = commands.Reserve(id="", at=1, reservation="", holder="", fingerprint="", command=command)
@@ -220,7 +220,8 @@ def test_origin_and_replica_are_the_last_fields_and_raise_the_level(kind: type[A
 def test_expected_tags_are_the_last_field_and_raise_the_level() -> None:
     assert codec.FIELDS[commands.PutObjectDocument][-1] == "expected"
     change = {"id": "", "at": 1, "bucket": 1, "key": "k", "version": None, "name": "tags", "body": b"a=1"}
-    assert [commands.PutObjectDocument(**change, expected=tags).level for tags in (None, b"")] == [1, 14]
+    assert commands.PutObjectDocument(**change, expected=None).level == 1
+    assert commands.PutObjectDocument(**change, expected=b"").level == 14
 
 
 @pytest.mark.parametrize("kind", [commands.CommitObject, commands.CopyObject, commands.CreateUpload])
@@ -300,37 +301,33 @@ def test_field_that_a_newer_version_added_is_refused() -> None:
 @pytest.mark.parametrize(
     "data",
     [
-        b"",
-        b"\x02",
-        b"\x03N",
-        b"\x02NN",
-        b"\x02Z\x00\x00\x00\x00",
-        b"\x02S\x00\x00\x00\x01\xff",
-        b"\x02S\xff\xff\xff\xff",
-        b"\x02I\x05\x01",
-        b"\x02M\x00\x00\x00\x01M\x00\x00\x00\x00N",
-        b"\x02RS\x00\x00\x00\x03Foo\x00\x00\x00\x00",
-        b"\x02RL\x00\x00\x00\x00\x00\x00\x00\x00",
-        b"\x02" + b"L\x00\x00\x00\x01" * 100_000 + b"N",
+        pytest.param(b"", id="nothing"),
+        pytest.param(b"\x02", id="no value"),
+        pytest.param(b"\x03N", id="another version"),
+        pytest.param(b"\x02NN", id="two values"),
+        pytest.param(b"\x02Z\x00\x00\x00\x00", id="another tag"),
+        pytest.param(b"\x02S\x00\x00\x00\x01\xff", id="no UTF-8"),
+        pytest.param(b"\x02S\xff\xff\xff\xff", id="a short string"),
+        pytest.param(b"\x02I\x05\x01", id="a short integer"),
+        pytest.param(b"\x02M\x00\x00\x00\x01M\x00\x00\x00\x00N", id="a mapping as a name"),
+        pytest.param(b"\x02RS\x00\x00\x00\x03Foo\x00\x00\x00\x00", id="another record"),
+        pytest.param(b"\x02RL\x00\x00\x00\x00\x00\x00\x00\x00", id="a record without a name"),
+        pytest.param(b"\x02" + b"L\x00\x00\x00\x01" * 100_000 + b"N", id="depth"),
     ],
-    ids=[
-        "nothing", "no value", "another version", "two values", "another tag", "no UTF-8", "a short string",
-        "a short integer", "a mapping as a name", "another record", "a record without a name", "depth",
-    ],
-)  # fmt: skip
+)
 def test_malformed_bytes_are_undecodable(data: bytes) -> None:
     with pytest.raises(Undecodable):
         decode(data)
 
 
-def test_encoding_a_value_that_is_no_command_raises() -> None:
+def test_decode_command_refuses_other_values() -> None:
     with pytest.raises(Undecodable):
         decode_command(encode(Content(size=1)))
 
 
 @patient
 @given(st.binary(max_size=60))
-def test_random_bytes_are_undecodable_and_nothing_else(data: bytes) -> None:
+def test_random_bytes_raise_only_undecodable(data: bytes) -> None:
     for attempt in (data, b"\x01" + data, b"\x02" + data):
         with contextlib.suppress(Undecodable):
             decode(attempt)
@@ -338,7 +335,7 @@ def test_random_bytes_are_undecodable_and_nothing_else(data: bytes) -> None:
 
 @patient
 @given(any_command, st.data())
-def test_damaged_commands_are_undecodable_and_nothing_else(command: Command, data: st.DataObject) -> None:
+def test_damaged_commands_raise_only_undecodable(command: Command, data: st.DataObject) -> None:
     damaged = bytearray(encode(command))
     for _ in range(data.draw(st.integers(1, 3))):
         damaged[data.draw(st.integers(0, len(damaged) - 1))] = data.draw(st.integers(0, 255))
@@ -362,24 +359,24 @@ def test_parts_stay_tuples_of_tuples() -> None:
 @patient
 @given(any_value)
 def test_packed_values_unpack_to_equal_values(value: Any) -> None:
-    again = unpack(memoryview(pack(value)))
-    assert again == value
-    assert type(again) is type(value)
+    unpacked = unpack(memoryview(pack(value)))
+    assert unpacked == value
+    assert type(unpacked) is type(value)
 
 
 @pytest.mark.parametrize("result", [None, True, ("NO_SUCH_KEY", None), "why it failed"])
-def test_results_that_are_no_records_are_packed(result: Any) -> None:
+def test_results_other_than_records_are_packed(result: Any) -> None:
     assert unpack(pack(result)) == result
 
 
-def test_values_are_packed_as_what_they_equal() -> None:
+def test_mapping_proxy_and_enum_are_packed_as_plain_values() -> None:
     kind = enum.Enum("Class", {"COLD": "GLACIER"}, type=str)
-    given = Attributes(
+    attributes = Attributes(
         headers=types.MappingProxyType({"content-type": "text/plain"}), storage_class=kind.COLD
     )
-    again = unpack(pack(given))
-    assert again == Attributes(headers={"content-type": "text/plain"}, storage_class="GLACIER")
-    assert type(again.storage_class) is str
+    unpacked = unpack(pack(attributes))
+    assert unpacked == Attributes(headers={"content-type": "text/plain"}, storage_class="GLACIER")
+    assert type(unpacked.storage_class) is str
 
 
 @pytest.mark.parametrize("data", [b"", b"??", pack(Attributes())[:-1]])

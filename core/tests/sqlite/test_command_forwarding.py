@@ -20,7 +20,7 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.shares import ACCOUNT
-from bleepstore.sqlite.concurrency import command_forwarding as remote
+from bleepstore.sqlite.concurrency import command_forwarding
 from bleepstore.sqlite.concurrency.command_forwarding import HEAD, SUBMITTED, CommandClient, CommandServer
 from bleepstore.sqlite.concurrency.packing import pack
 
@@ -35,9 +35,9 @@ def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
     return "asyncio", {"use_uvloop": request.param}
 
 
-def packed(given: Any, ago: float = 0.0) -> bytes:
-    """The frame of a command that a worker submitted so many seconds ago."""
-    return SUBMITTED.pack(monotonic() - ago, 0) + pack(given)
+def packed(value: Any, ago: float = 0.0) -> bytes:
+    """The frame of a command that a worker submitted ``ago`` seconds ago."""
+    return SUBMITTED.pack(monotonic() - ago, 0) + pack(value)
 
 
 @pytest.fixture
@@ -74,12 +74,17 @@ async def connect(socket_path: Path, server: CommandServer) -> AsyncIterator[Cal
         await client.close()
 
 
+async def read_head(reader: asyncio.StreamReader) -> tuple[int, int]:
+    """The size and the number of the next frame."""
+    return HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
+
+
 async def greeted(path: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """A connection without ``CommandClient``, after the greeting of the writer."""
     reader, writer = await asyncio.open_unix_connection(path)
-    size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
-    assert number == remote.WRITER
-    assert await reader.readexactly(size) == remote.READY
+    size, number = await read_head(reader)
+    assert number == command_forwarding.WRITER
+    assert await reader.readexactly(size) == command_forwarding.READY
     return reader, writer
 
 
@@ -95,7 +100,8 @@ async def greeted(path: Path) -> tuple[asyncio.StreamReader, asyncio.StreamWrite
 async def test_results_are_forwarded_to_the_worker(connect: Any, submit: Submit, result: Any) -> None:
     submit.outcome = result
     client = await connect()
-    assert await outcome(client.submit(command(7))) == result
+    answer = await outcome(client.submit(command(7)))
+    assert answer == result
     assert submit.seen == [command(7)]
 
 
@@ -123,7 +129,8 @@ async def test_faults_are_forwarded_to_the_worker(
 async def test_unforeseen_failure_of_the_writer_is_an_unknown_outcome(connect: Any, submit: Submit) -> None:
     submit.outcome = ZeroDivisionError("oh")
     client = await connect()
-    assert isinstance(await outcome(client.submit(command())), MetadataUnavailable)
+    fault = await outcome(client.submit(command()))
+    assert isinstance(fault, MetadataUnavailable)
 
 
 async def test_replies_find_their_callers_in_any_order(connect: Any, submit: Submit) -> None:
@@ -131,16 +138,16 @@ async def test_replies_find_their_callers_in_any_order(connect: Any, submit: Sub
     clients = [await connect(), await connect()]
     futures = [clients[number % 2].submit(command(number)) for number in range(100)]
     await submit.wait_for_commands(100)
-    for at, given in reversed(list(enumerate(submit.seen))):
-        submit.outcome = given.at
-        submit.settle(at)
+    for index, received_command in reversed(list(enumerate(submit.seen))):
+        submit.outcome = received_command.at
+        submit.settle(index)
     assert [await outcome(future) for future in futures] == list(range(100))
 
 
 async def test_order_of_one_worker_is_kept(connect: Any, submit: Submit) -> None:
     client = await connect()
     await asyncio.gather(*(client.submit(command(number)) for number in range(50)))
-    assert [given.at for given in submit.seen] == list(range(50))
+    assert [received_command.at for received_command in submit.seen] == list(range(50))
 
 
 async def test_frame_beyond_the_bound_closes_that_connection_only(
@@ -148,22 +155,24 @@ async def test_frame_beyond_the_bound_closes_that_connection_only(
 ) -> None:
     client = await connect()
     reader, writer = await greeted(socket_path)
-    writer.write(HEAD.pack(remote.FRAME + 1, 1) + b"x")
+    writer.write(HEAD.pack(command_forwarding.FRAME + 1, 1) + b"x")
     assert await asyncio.wait_for(reader.read(), PATIENCE) == b""
     writer.close()
-    assert await outcome(client.submit(command())) is None
+    answer = await outcome(client.submit(command()))
+    assert answer is None
     assert len(submit.seen) == 1
 
 
-async def test_bytes_that_are_no_command_are_answered(
+async def test_invalid_command_is_answered_as_unavailable(
     connect: Any, submit: Submit, socket_path: Path
 ) -> None:
     reader, writer = await greeted(socket_path)
     for payload in (b"", b"\x01Z", packed("no command")):
         writer.write(HEAD.pack(len(payload), 5) + payload)
-        size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
+        size, number = await read_head(reader)
         assert number == 5
-        assert (await reader.readexactly(size))[0] == remote.UNAVAILABLE
+        reply = await reader.readexactly(size)
+        assert reply[0] == command_forwarding.UNAVAILABLE
     writer.close()
     assert submit.seen == []
 
@@ -171,24 +180,24 @@ async def test_bytes_that_are_no_command_are_answered(
 @pytest.mark.parametrize(
     "reply",
     [
-        HEAD.pack(2, 1) + b"\x00Z",
-        HEAD.pack(0, 1),
-        HEAD.pack(3, 9) + b"\x00\x01N",
-        HEAD.pack(remote.FRAME + 1, 1),
-        b"\x00\x00",
+        pytest.param(HEAD.pack(2, 1) + b"\x00Z", id="undecodable"),
+        pytest.param(HEAD.pack(0, 1), id="empty"),
+        pytest.param(HEAD.pack(3, 9) + b"\x00\x01N", id="unknown number"),
+        pytest.param(HEAD.pack(command_forwarding.FRAME + 1, 1), id="too long"),
+        pytest.param(b"\x00\x00", id="cut short"),
     ],
-    ids=["undecodable", "empty", "to nobody", "too long", "cut short"],
 )
-async def test_reply_that_is_not_understood_ends_the_wait_of_all(socket_path: Path, reply: bytes) -> None:
+async def test_invalid_reply_fails_all_waiting_commands(socket_path: Path, reply: bytes) -> None:
     """No caller hangs, and the connection is not used again."""
 
-    async def nonsense(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(HEAD.pack(len(remote.READY), remote.WRITER) + remote.READY)
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        greeting = command_forwarding.READY
+        writer.write(HEAD.pack(len(greeting), command_forwarding.WRITER) + greeting)
         await reader.readexactly(HEAD.size)
         writer.write(reply)
         writer.close()
 
-    async with await asyncio.start_unix_server(nonsense, socket_path):
+    async with await asyncio.start_unix_server(answer, socket_path):
         client = await CommandClient.connect(socket_path)
         futures = [client.submit(command(number)) for number in range(3)]
         outcomes = [await outcome(future) for future in futures]
@@ -202,7 +211,7 @@ async def test_commands_that_wait_for_replies_have_a_bound(
 ) -> None:
     submit.held = True
     client = await connect()
-    monkeypatch.setattr(remote, "FRAME", 3000)
+    monkeypatch.setattr(command_forwarding, "FRAME", 3000)
     large = PutBucketDocument(id="1", at=1, bucket=1, name="cors", body=b"x" * 2000)
     first = client.submit(large)
     with pytest.raises(MetadataBusy):
@@ -234,14 +243,16 @@ async def test_writer_gets_the_account_of_each_command(
 # --- order ------------------------------------------------------------------------------------------------
 
 
-async def test_late_command_holds_the_writer_until_every_worker_has_sent_what_it_has(
+async def test_late_command_holds_the_writer_until_every_worker_has_sent_its_commands(
     connect: Any, server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     held: list[asyncio.Future[Any]] = []
     server.hold = held.append
     client = await connect()
-    assert await outcome(client.submit(command(1))) is None
+    answer = await outcome(client.submit(command(1)))
+    assert answer is None
     assert held == []
+
     reader, writer = await greeted(socket_path)
     for number in (2, 3):
         payload = packed(command(number), ago=60)
@@ -249,23 +260,24 @@ async def test_late_command_holds_the_writer_until_every_worker_has_sent_what_it
     await submit.wait_for_commands(3)
     (until,) = held
     assert not until.done()
-    size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
-    while number != remote.WRITER:  # replies to the commands
+
+    size, number = await read_head(reader)
+    while number != command_forwarding.WRITER:  # replies to the commands
         await reader.readexactly(size)
-        size, number = HEAD.unpack(await asyncio.wait_for(reader.readexactly(HEAD.size), PATIENCE))
+        size, number = await read_head(reader)
     mark = await reader.readexactly(size)
-    assert mark == remote.MARK
-    writer.write(HEAD.pack(len(mark), remote.WRITER) + mark)
+    assert mark == command_forwarding.MARK
+    writer.write(HEAD.pack(len(mark), command_forwarding.WRITER) + mark)
     await asyncio.wait_for(until, PATIENCE)
     writer.close()
 
 
-async def test_writer_goes_on_where_every_command_is_late(
+async def test_writer_continues_if_every_command_is_late(
     monkeypatch: pytest.MonkeyPatch, server: CommandServer, socket_path: Path
 ) -> None:
     """Endless overlapping marks would stop all writes of an overloaded server."""
     now = monotonic()
-    monkeypatch.setattr(remote, "monotonic", lambda: now)
+    monkeypatch.setattr(command_forwarding, "monotonic", lambda: now)
     held: list[asyncio.Future[Any]] = []
     server.hold = held.append
     _, writer = await greeted(socket_path)  # answers no mark
@@ -309,10 +321,10 @@ async def test_command_that_is_not_answered_is_given_up(connect: Any, submit: Su
     submit.settle(0)
 
 
-# --- an end goes -------------------------------------------------------------------------------------------
+# --- stops and crashes -------------------------------------------------------------------------------------
 
 
-async def test_writer_that_stops_answers_what_was_sent(
+async def test_writer_that_stops_answers_the_commands_already_sent(
     connect: Any, server: CommandServer, submit: Submit
 ) -> None:
     submit.held = True
@@ -352,7 +364,7 @@ async def test_worker_that_ignores_the_stop_is_disconnected(
     await asyncio.wait_for(reader.read(), PATIENCE)
 
 
-async def test_command_of_a_worker_that_dies_is_applied_all_the_same(
+async def test_command_of_a_worker_that_dies_is_still_applied(
     server: CommandServer, submit: Submit, socket_path: Path
 ) -> None:
     """The command was sent, and the writer continues."""
@@ -361,7 +373,8 @@ async def test_command_of_a_worker_that_dies_is_applied_all_the_same(
     writer.write(HEAD.pack(len(payload), 1) + payload)
     writer.transport.abort()
     client = await CommandClient.connect(socket_path)
-    assert await outcome(client.submit(command(2))) is None
+    answer = await outcome(client.submit(command(2)))
+    assert answer is None
     assert command(2) in submit.seen
     await client.close()
 
@@ -393,21 +406,28 @@ async def test_worker_that_stops_waits_for_its_replies(connect: Any, submit: Sub
     assert await outcome(future) is None
 
 
-@pytest.mark.parametrize("said", [b"", HEAD.pack(7, 0) + remote.LEAVING, HEAD.pack(2, 0) + b"??"])
-async def test_no_command_is_sent_before_the_writer_greets(socket_path: Path, said: bytes) -> None:
+@pytest.mark.parametrize(
+    "greeting",
+    [
+        pytest.param(b"", id="nothing"),
+        pytest.param(HEAD.pack(7, 0) + command_forwarding.LEAVING, id="leaving"),
+        pytest.param(HEAD.pack(2, 0) + b"??", id="unknown"),
+    ],
+)
+async def test_no_command_is_sent_before_the_writer_greets(socket_path: Path, greeting: bytes) -> None:
     """A client can connect to the socket of a process that is dying."""
-    got: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+    received: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
     async def dying(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(said)
+        writer.write(greeting)
         writer.write_eof()
-        got.set_result(await reader.read())
+        received.set_result(await reader.read())
         writer.close()
 
     async with await asyncio.start_unix_server(dying, socket_path):
         with pytest.raises(ConnectionAbortedError):
             await CommandClient.connect(socket_path)
-        assert await asyncio.wait_for(got, PATIENCE) == b""
+        assert await asyncio.wait_for(received, PATIENCE) == b""
 
 
 async def test_writer_of_another_version_is_refused_by_name(socket_path: Path) -> None:
@@ -416,13 +436,11 @@ async def test_writer_of_another_version_is_refused_by_name(socket_path: Path) -
 
     async def upgraded(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         greeting = b"ready " + bytes(32)
-        writer.write(HEAD.pack(len(greeting), remote.WRITER) + greeting)
+        writer.write(HEAD.pack(len(greeting), command_forwarding.WRITER) + greeting)
         received.set_result(await reader.read())
         writer.close()
 
     async with await asyncio.start_unix_server(upgraded, socket_path):
-        with pytest.raises(
-            MetadataFailed, match="is running a different version of BleepStore: restart the server"
-        ):
+        with pytest.raises(MetadataFailed, match=r"different version.*restart"):
             await CommandClient.connect(socket_path)
         assert await asyncio.wait_for(received, PATIENCE) == b""

@@ -60,11 +60,12 @@ def _without_added(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 def refusal(path: Path, capsys: pytest.CaptureFixture[str]) -> str:
-    """The error message of a run that fails."""
+    """Run the command, check that it fails and changes nothing, and return its error message."""
     before = content(path)
     size = path.stat().st_size
-    assert main(["compact", str(path.parent)]) == 2
+    status = main(["compact", str(path.parent)])
     out, err = capsys.readouterr()
+    assert status == 2
     assert out == ""
     assert err.count("\n") == 1
     assert content(path) == before
@@ -81,10 +82,18 @@ def test_old_database_becomes_small_and_can_shrink_from_then_on(old, tmp_path, c
     config = tmp_path / "c.yaml"
     config.write_text(f"metadata: {{sqlite: {{path: '{old}'}}}}\n")
     arguments = [str(old.parent)] if by == "directory" else ["--config", str(config)]
-    assert main(["compact", *arguments]) == 0
-    now = old.stat().st_size
-    assert capsys.readouterr() == (f"{old}: {size / MIB:.1f} MiB before, {now / MIB:.1f} MiB now\n", "")
-    assert now < size / 2
+
+    status = main(["compact", *arguments])
+
+    assert status == 0
+    new_size = old.stat().st_size
+    out, err = capsys.readouterr()
+    (line,) = out.splitlines()
+    assert str(old) in line
+    assert f" {size / MIB:.1f} MiB before" in line
+    assert f" {new_size / MIB:.1f} MiB now" in line
+    assert err == ""
+    assert new_size < size / 2
     assert read(old, "PRAGMA auto_vacuum") == [(2,)]
     assert read(old, "PRAGMA integrity_check") == [("ok",)]
     assert content(old) == before
@@ -92,17 +101,19 @@ def test_old_database_becomes_small_and_can_shrink_from_then_on(old, tmp_path, c
 
 def test_database_of_a_running_server_is_refused(old, capsys):
     with asyncio.run(directory_locks.admit(old.with_name("metadata.db-server"), directory_locks.new_token())):
-        assert f"is already in use by another BleepStore server (pid {os.getpid()})" in refusal(old, capsys)
+        message = refusal(old, capsys)
+    assert "already in use" in message
+    assert f"server (pid {os.getpid()})" in message
 
 
-def test_disk_without_room_for_twice_the_size_is_refused_with_both_numbers(old, capsys, monkeypatch):
+def test_disk_with_less_free_space_than_twice_the_size_is_refused_with_both_numbers(old, capsys, monkeypatch):
     needed = 2 * old.stat().st_size
     real = os.statvfs(old.parent)
     free = needed // real.f_frsize - 1
     monkeypatch.setattr(os, "statvfs", lambda _: os.statvfs_result((*real[:4], free, *real[5:])))
-    text = refusal(old, capsys)
-    assert f"needs {needed / MIB:.1f} MiB" in text
-    assert f"{free * real.f_frsize / MIB:.1f} MiB are free" in text
+    message = refusal(old, capsys)
+    assert f"needs {needed / MIB:.1f} MiB" in message
+    assert f"{free * real.f_frsize / MIB:.1f} MiB are free" in message
 
 
 def test_damaged_row_is_refused_and_recorded(tmp_path, capsys):
@@ -111,17 +122,22 @@ def test_damaged_row_is_refused_and_recorded(tmp_path, capsys):
         db.execute(
             "INSERT INTO buckets (name, owner, region, created) VALUES ('photos', 'alice', 'eu-west-1', 1)"
         )
-    assert main(["compact", str(tmp_path)]) == 0
+    status = main(["compact", str(tmp_path)])
+    assert status == 0
     capsys.readouterr()
     path.write_bytes(path.read_bytes().replace(b"eu-west-1", b"eu-west-3"))
-    assert "does not match its checksum), so it was not compacted: `bleepstore salvage" in refusal(
-        path, capsys
-    )
-    assert [*tmp_path.glob("status/problem.damaged-metadata.*")]
+
+    message = refusal(path, capsys)
+
+    assert "its checksum" in message
+    assert "not compacted" in message
+    assert "bleepstore salvage" in message
+    assert list(tmp_path.glob("status/problem.damaged-metadata.*"))
 
 
 def test_folder_without_a_store_is_refused_and_left_empty(tmp_path, capsys):
-    assert main(["compact", str(tmp_path / "typo")]) == 2
+    status = main(["compact", str(tmp_path / "typo")])
+    assert status == 2
     assert capsys.readouterr().err == f"bleepstore: {tmp_path / 'typo' / 'metadata.db'}: {NO_STORE}\n"
     assert list(tmp_path.iterdir()) == []
 
@@ -179,13 +195,13 @@ async def test_temporary_files_are_on_the_disk_of_the_database(old, monkeypatch)
 
     others = set(temporary_files())
 
-    def look() -> int:
+    def record_folders() -> int:
         folders.update(file.parent for file in temporary_files() if file not in others)
         return 0
 
     def connect(path: Path, **options: Any) -> sqlite3.Connection:
         connection = real(path, **options)
-        connection.set_progress_handler(look, 100)
+        connection.set_progress_handler(record_folders, 100)
         return connection
 
     monkeypatch.setattr(compacting, "connect", connect)

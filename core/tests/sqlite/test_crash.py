@@ -36,7 +36,7 @@ class Child:
         out, _ = await self.process.communicate()
         return out.decode().rpartition("\n")[0].split()
 
-    def tell(self) -> None:
+    def send_line(self) -> None:
         assert self.process.stdin is not None
         self.process.stdin.write(b"\n")
 
@@ -66,32 +66,34 @@ async def spawn(tmp_path: Path) -> AsyncIterator[Callable[..., Any]]:
             await child.process.communicate()
 
 
-async def test_everything_acknowledged_before_a_kill_is_there(spawn: Any, tmp_path: Path) -> None:
+async def test_objects_acknowledged_before_a_kill_are_kept(spawn: Any, tmp_path: Path) -> None:
     """Wire trap 44: after several kills."""
     acknowledged: list[str] = []
-    for life in range(3):
-        child = await spawn("write", str(life * 1_000_000))
+    for run in range(3):
+        child = await spawn("write", str(run * 1_000_000))
         assert await child.line() == "writer"
-        acknowledged += [await child.line() for _ in range(50 + 31 * life)]
+        acknowledged += [await child.line() for _ in range(50 + 31 * run)]
         acknowledged += await child.kill()
+
     engine = SqliteEngine(tmp_path / "metadata.db", token="another")
     await engine.start()
     for key in acknowledged:
-        _, found = await engine.object("bucket", key, data=True)
-        assert found is not None
-        assert found.data == b"data"
+        _, record = await engine.object("bucket", key, data=True)
+        assert record is not None
+        assert record.data == b"data"
     await engine.stop()
     with sqlite3.connect(tmp_path / "metadata.db") as connection:
         assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
     connection.close()
 
 
-async def test_every_version_acknowledged_before_a_kill_is_there(spawn: Any, tmp_path: Path) -> None:
+async def test_versions_acknowledged_before_a_kill_are_kept(spawn: Any, tmp_path: Path) -> None:
     """Moving the old version and adding the new one are one transaction."""
     child = await spawn("overwrite", "0")
     assert await child.line() == "writer"
     acknowledged = [await child.line() for _ in range(100)]
     acknowledged += await child.kill()
+
     engine = SqliteEngine(tmp_path / "metadata.db", token="another")
     await engine.start()
     bucket = await engine.bucket("bucket")
@@ -119,15 +121,16 @@ async def test_role_of_a_killed_writer_is_taken(spawn: Any, start_engine: Any) -
 
     async def write(name: int) -> None:
         nonlocal unknown
-        after = 0
+        writes_as_writer = 0
         for number in range(10_000):
             try:
                 await store.put(bucket, f"{name}-{number}")
                 acknowledged.append(f"{name}-{number}")
             except MetadataUnavailable:
                 unknown += 1
-            after += killed.is_set() and engine.is_writer
-            if after > 20:
+            if killed.is_set() and engine.is_writer:
+                writes_as_writer += 1
+            if writes_as_writer > 20:
                 return
             if len(acknowledged) > 40 and not killed.is_set():
                 killed.set()
@@ -154,7 +157,7 @@ async def test_role_is_taken_without_a_command(
 
 
 async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_engine: Any) -> None:
-    """However long it reads, but not if it was killed."""
+    """The wait has no time limit, but ends if the reader is killed."""
     engine = await start_engine()
     store = store_of(engine)
     bucket = await store.make_bucket()
@@ -164,18 +167,19 @@ async def test_garbage_waits_for_a_reader_in_another_process(spawn: Any, start_e
     for child in (reading, killed):
         assert await child.line() == "worker"
         assert await child.line() == "reading"
+
     await store.delete(bucket, "k")
     assert await store.garbage() == []
-    reading.tell()
+
+    reading.send_line()
     assert await reading.line() == "done"
     assert await store.garbage() == []
+
     await killed.kill()
     assert await store.garbage() == ["read"]
 
 
-async def test_server_that_was_killed_leaves_nothing_that_keeps_another_out(
-    spawn: Any, tmp_path: Path
-) -> None:
+async def test_another_server_starts_after_the_first_was_killed(spawn: Any, tmp_path: Path) -> None:
     child = await spawn("write", "0")
     await child.line()
     other = SqliteEngine(tmp_path / "metadata.db", token="two")

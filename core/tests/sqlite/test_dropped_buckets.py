@@ -34,17 +34,21 @@ async def source(store):
 @pytest.fixture
 async def fork(store, source):
     """It has its own versions, and a delete marker."""
-    fork = await finish(store, await store.apply(BeginCopy, source=source.id, is_fork=True, name="fork"))
+    target = await store.apply(BeginCopy, source=source.id, is_fork=True, name="fork")
+    fork = await finish(store, target)
     await store.apply(PutBucketDocument, bucket=fork.id, name="versioning", body=b"Enabled")
-    for blob in ("a1", "a2", "b1"):
-        await store.put(fork, blob[0], blob=blob)
+    await store.put(fork, "a", blob="a1")
+    await store.put(fork, "a", blob="a2")
+    await store.put(fork, "b", blob="b1")
     await store.delete(fork, "b")
     return fork
 
 
 async def finish(store, target):
-    assert await store.apply(CopyRows, target=target, rows=100)
-    return (await store.engine.copy_reads.copy(target)).bucket
+    is_finished = await store.apply(CopyRows, target=target, rows=100)
+    assert is_finished
+    copy = await store.engine.copy_reads.copy(target)
+    return copy.bucket
 
 
 @pytest.mark.parametrize(("rows", "steps"), [(0, 7), (2, 4), (100, 1)])
@@ -53,16 +57,19 @@ async def test_dropped_fork_releases_its_own_blobs_in_limited_steps(store, sourc
     assert await store.engine.bucket("fork") is None
     with refused(Reason.NO_SUCH_BUCKET):
         await store.apply(DropBucket, target=fork.id)
+
     results = [await store.apply(DropRows, target=fork.id, rows=rows) for _ in range(steps + 1)]
     assert results == [False] * (steps - 1) + [True, True]
     assert await store.engine.copy_reads.copy(fork.id) is None
     assert await store.garbage() == ["a1", "a2", "b1"]
+
     await store.delete(source, "a")
     assert "shared" in await store.garbage()
 
 
 async def test_rows_stay_unless_their_bucket_was_dropped(store, source, fork):
-    snapshot = await finish(store, await store.apply(BeginCopy, source=source.id, is_fork=False, name="s"))
+    target = await store.apply(BeginCopy, source=source.id, is_fork=False, name="s")
+    snapshot = await finish(store, target)
     for bucket in (source, fork, snapshot):
         with refused(Reason.BUCKET_STATE):
             await store.apply(DropRows, target=bucket.id, rows=100)
@@ -88,14 +95,20 @@ async def test_dropping_a_running_copy_leaves_another_one_exact(store, source):
     dropped = await store.apply(BeginCopy, source=source.id, is_fork=False, name="dropped")
     running = await store.apply(BeginCopy, source=source.id, is_fork=False, name="running")
     await store.put(source, "later")
+
     await store.apply(DropBucket, target=dropped, only_unfinished=True)
-    assert await store.apply(DropRows, target=dropped, rows=100)
+    is_finished = await store.apply(DropRows, target=dropped, rows=100)
+    assert is_finished
+
     await store.delete(source, "a")
     snapshot = await finish(store, running)
     await store.apply(DropBucket, target=running, only_unfinished=True)
-    assert [entry.key for entry in (await store.listing(snapshot)).entries] == ["a", "z"]
+    listing = await store.listing(snapshot)
+    assert [entry.key for entry in listing.entries] == ["a", "z"]
+
     await store.apply(DropBucket, target=running)
-    assert await store.apply(DropRows, target=running, rows=100)
+    is_finished = await store.apply(DropRows, target=running, rows=100)
+    assert is_finished
     assert await store.garbage() == ["shared"]
 
 

@@ -31,11 +31,12 @@ delimiters = st.sampled_from(["", "/", "//", "::", "a", "ab", "é", "\U00010000"
 limits = st.sampled_from([0, 1, 2, 3, 1000])
 
 
-def fill(db: sqlite3.Connection, found: set[str]) -> None:
+def fill(db: sqlite3.Connection, stored_keys: set[str]) -> None:
+    """Put the keys in the bucket 2, and all except "a" in its neighbours 1 and 3."""
     db.executemany(
         "INSERT INTO current (bucket_id, key, seq, size, etag, modified, owner, attributes) "
         """VALUES (?, ?, 1, 0, 'e', 0, 'o', '[{},{},"STANDARD",null]')""",
-        [(bucket, key.encode()) for key in found for bucket in (1, 2, 3) if bucket == 2 or key != "a"],
+        [(bucket, key.encode()) for key in stored_keys for bucket in (1, 2, 3) if bucket == 2 or key != "a"],
     )
 
 
@@ -47,25 +48,25 @@ def fill(db: sqlite3.Connection, found: set[str]) -> None:
 @example({"\uffff", "\U00010000"}, "", "", "", 1)
 @example({"ab::c", "ab::d", "ab:"}, "a", "::", "", 1)
 def test_page_equals_the_beginning_of_a_sorted_list(
-    new_database: NewDatabase, found: set[str], prefix: str, delimiter: str, after: str, limit: int
+    new_database: NewDatabase, stored_keys: set[str], prefix: str, delimiter: str, after: str, limit: int
 ) -> None:
     """Wire traps 19, 20, 21, 22. At limit 0 a page only shows whether there are entries."""
     db = new_database()
-    fill(db, found)
-    wanted = model_listing(found, prefix, delimiter, after)
+    fill(db, stored_keys)
+    expected = model_listing(stored_keys, prefix, delimiter, after)
     page = objects_page(db, 2, prefix, delimiter, after, limit)
-    assert names(page) == wanted[:limit]
-    assert page.truncated is (len(wanted) > limit)
+    assert names(page) == expected[:limit]
+    assert page.truncated is (len(expected) > limit)
 
 
 @patient
 @given(st.sets(keys, max_size=25), texts, delimiters, st.sampled_from([1, 2, 3]))
 def test_pages_joined_are_the_whole_listing(
-    new_database: NewDatabase, found: set[str], prefix: str, delimiter: str, limit: int
+    new_database: NewDatabase, stored_keys: set[str], prefix: str, delimiter: str, limit: int
 ) -> None:
     """Wire trap 20."""
     db = new_database()
-    fill(db, found)
+    fill(db, stored_keys)
     joined: list[str] = []
     while True:
         page = objects_page(db, 2, prefix, delimiter, joined[-1] if joined else "", limit)
@@ -73,24 +74,24 @@ def test_pages_joined_are_the_whole_listing(
         if not page.truncated:
             break
         assert len(page.entries) == limit
-    assert joined == model_listing(found, prefix, delimiter, "")
+    assert joined == model_listing(stored_keys, prefix, delimiter, "")
 
 
 @patient
 @given(st.sets(keys, min_size=8, max_size=40), pieces | st.just(""), delimiters, st.integers(1, 40))
 def test_page_that_is_read_in_mixed_blocks_equals_the_sorted_list(
-    new_database: NewDatabase, found: set[str], prefix: str, delimiter: str, limit: int
+    new_database: NewDatabase, stored_keys: set[str], prefix: str, delimiter: str, limit: int
 ) -> None:
     """Random keys seldom alternate with common prefixes for long, so the thresholds are lowered."""
     db = new_database()
-    found = {prefix + key for key in found} | found
-    fill(db, found)
-    wanted = model_listing(found, prefix, delimiter, "")
+    stored_keys = {prefix + key for key in stored_keys} | stored_keys
+    fill(db, stored_keys)
+    expected = model_listing(stored_keys, prefix, delimiter, "")
     for small_block in (1, 2, 16):
         with patch.multiple(key_listing, MAX_SHORT_BLOCKS=1, MIXED_BLOCK=5, SMALL_BLOCK=small_block):
             page = objects_page(db, 2, prefix, delimiter, "", limit)
-        assert names(page) == wanted[:limit]
-        assert page.truncated == (len(wanted) > limit)
+        assert names(page) == expected[:limit]
+        assert page.truncated == (len(expected) > limit)
 
 
 tricky = st.sampled_from(
@@ -114,21 +115,21 @@ attributes = st.builds(
 @patient
 @given(st.dictionaries(keys, st.tuples(st.sampled_from("op"), attributes), max_size=6), delimiters)
 def test_entry_has_the_properties_of_its_object(
-    new_database: NewDatabase, found: dict[str, tuple[str, Attributes]], delimiter: str
+    new_database: NewDatabase, objects: dict[str, tuple[str, Attributes]], delimiter: str
 ) -> None:
     """Properties that most objects of a page have in common are read only once."""
     db = new_database()
     db.executemany(
         "INSERT INTO current (bucket_id, key, seq, size, etag, modified, owner, attributes) "
         "VALUES (2, ?, 1, 0, 'e', 0, ?, ?)",
-        [(key.encode(), owner, dump_attributes(said)) for key, (owner, said) in found.items()],
+        [(key.encode(), owner, dump_attributes(stored)) for key, (owner, stored) in objects.items()],
     )
     page = objects_page(db, 2, "", delimiter, "", 1000)
     for entry in page.entries:
         if not isinstance(entry, str):
-            owner, said = found[entry.key]
-            checksum = (said.checksum.algorithm, said.checksum.type) if said.checksum else (None, None)
-            assert entry == ObjectEntry(entry.key, 0, "e", 0, owner, None, said.storage_class, *checksum)
+            owner, stored = objects[entry.key]
+            checksum = (stored.checksum.algorithm, stored.checksum.type) if stored.checksum else (None, None)
+            assert entry == ObjectEntry(entry.key, 0, "e", 0, owner, None, stored.storage_class, *checksum)
 
 
 @patient
@@ -139,7 +140,7 @@ def test_entry_has_the_properties_of_its_object(
     st.one_of(texts, st.integers(0, 19)),
     limits,
 )
-def test_uploads_are_a_sorted_list_too(
+def test_page_of_uploads_equals_the_beginning_of_a_sorted_list(
     new_database: NewDatabase,
     begun: list[tuple[str, int, bool]],
     prefix: str,
@@ -149,8 +150,8 @@ def test_uploads_are_a_sorted_list_too(
 ) -> None:
     """Wire trap 43: sorted by key, then by time. A marker is a key, or a key and an upload of it."""
     db = new_database()
-    rows = [(f"{n:03}", key, created) for n, (key, created, _) in enumerate(begun)]
-    completed = {f"{n:03}" for n, (_, _, ended) in enumerate(begun) if ended}
+    rows = [(f"{number:03}", key, created) for number, (key, created, _) in enumerate(begun)]
+    completed = {f"{number:03}" for number, (_, _, ended) in enumerate(begun) if ended}
     db.executemany(
         "INSERT INTO uploads (id, bucket_id, key, owner, initiator, created, attributes, generation, "
         """segments) VALUES (?, 2, ?, 'o', 'i', ?, '[{},{},"STANDARD",null]', 0, 1)""",
@@ -164,24 +165,26 @@ def test_uploads_are_a_sorted_list_too(
     else:
         key = marker
         upload = ""
+
     page = uploads_page(db, 2, prefix, delimiter, (key, upload), limit)
+
     pending = [place for upload_id, place in sorted(by_id.items()) if upload_id not in completed]
-    wanted: list[str] = []
+    expected: list[str] = []
     for name in model_listing({place[0].decode() for place in pending}, prefix, delimiter, ""):
-        if name not in {place[0].decode() for place in pending} or _rolls(name, prefix, delimiter):
-            wanted += _prefix_after(name, pending, prefix, delimiter, key, upload, by_id)
+        if name not in {place[0].decode() for place in pending} or _is_common_prefix(name, prefix, delimiter):
+            expected += _prefix_after(name, pending, prefix, delimiter, key, upload, by_id)
         else:
-            wanted += [
+            expected += [
                 place[2]
                 for place in sorted(pending)
                 if place[0] == name.encode() and _follows(place, key, upload, by_id)
             ]
     shown = [entry.id if isinstance(entry, UploadRecord) else entry for entry in page.entries]
-    assert shown == wanted[:limit]
-    assert page.truncated is (len(wanted) > limit)
+    assert shown == expected[:limit]
+    assert page.truncated is (len(expected) > limit)
 
 
-def _rolls(name: str, prefix: str, delimiter: str) -> bool:
+def _is_common_prefix(name: str, prefix: str, delimiter: str) -> bool:
     return bool(delimiter) and name.find(delimiter, len(prefix)) >= 0
 
 
@@ -222,7 +225,7 @@ def test_cost_of_a_page_does_not_depend_on_the_bucket(
 
     def steps(size: int) -> int:
         db = new_database()
-        fill(db, {f"{top}/{n:04}" for top in "abcd" for n in range(size)})
+        fill(db, {f"{top}/{number:04}" for top in "abcd" for number in range(size)})
         counted = Steps(db)
         page = objects_page(db, 2, prefix, delimiter, after, 3)
         assert len(page.entries) == 3
@@ -231,7 +234,7 @@ def test_cost_of_a_page_does_not_depend_on_the_bucket(
     assert steps(5000) <= steps(100) * 1.1
 
 
-def test_listing_of_uploads_does_not_pass_completed_ones(new_database: NewDatabase) -> None:
+def test_cost_of_listing_uploads_does_not_depend_on_completed_uploads(new_database: NewDatabase) -> None:
     """Wire trap 43: completed uploads are kept for days."""
 
     def steps(completed: int) -> int:
@@ -239,10 +242,11 @@ def test_listing_of_uploads_does_not_pass_completed_ones(new_database: NewDataba
         db.executemany(
             "INSERT INTO uploads (id, bucket_id, key, owner, initiator, created, attributes, generation, "
             """segments, completed) VALUES (?, 2, x'61', 'o', 'i', 0, '[{},{},"STANDARD",null]', 0, 1, ?)""",
-            [(f"{n:05}", b"\x01N" if n else None) for n in range(completed + 1)],
+            [(f"{number:05}", b"\x01N" if number else None) for number in range(completed + 1)],
         )
         counted = Steps(db)
-        assert len(uploads_page(db, 2, "", "", ("", ""), 10).entries) == 1
+        page = uploads_page(db, 2, "", "", ("", ""), 10)
+        assert len(page.entries) == 1
         return counted.count
 
     assert steps(5000) <= steps(10) * 1.1
@@ -254,18 +258,19 @@ def test_cost_of_a_page_of_uploads_does_not_depend_on_the_pages_before(new_datab
     db.executemany(
         "INSERT INTO uploads (id, bucket_id, key, owner, initiator, created, attributes, generation, "
         """segments) VALUES (?, 2, x'61', 'o', 'i', ?, '[{},{},"STANDARD",null]', 0, 1)""",
-        [(f"{n:05}", n) for n in range(5000)],
+        [(f"{number:05}", number) for number in range(5000)],
     )
 
     def steps(after: int) -> int:
         counted = Steps(db)
-        assert len(uploads_page(db, 2, "", "", ("a", f"{after:05}"), 10).entries) == 10
+        page = uploads_page(db, 2, "", "", ("a", f"{after:05}"), 10)
+        assert len(page.entries) == 10
         return counted.count
 
     assert steps(4900) <= steps(10) * 1.1
 
 
-def test_key_that_goes_while_a_page_is_read_is_passed_over(new_database: NewDatabase) -> None:
+def test_key_that_is_deleted_while_a_page_is_read_is_skipped(new_database: NewDatabase) -> None:
     """Each statement of a page sees what is committed at that time."""
     db = new_database()
     fill(db, {"b", "c/d", "e"})
@@ -278,7 +283,8 @@ def test_key_that_goes_while_a_page_is_read_is_passed_over(new_database: NewData
             db.execute("DELETE FROM current WHERE key = x'62'")
             return SimpleNamespace(fetchone=lambda: row)
 
-    assert names(objects_page(cast(sqlite3.Connection, Racing()), 2, "", "/", "", 10)) == ["c/", "e"]
+    page = objects_page(cast(sqlite3.Connection, Racing()), 2, "", "/", "", 10)
+    assert names(page) == ["c/", "e"]
 
 
 def test_page_stops_at_the_end_of_its_prefix(new_database: NewDatabase) -> None:

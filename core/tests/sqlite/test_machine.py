@@ -53,14 +53,14 @@ class EngineAgainstDict(RuleBasedStateMachine):
             self.blobs[blob] = body
         return {"size": len(body), "blob": blob}
 
-    async def read(self, found: ObjectRecord) -> bytes:
-        if found.segments is not None:
-            spans = await self.store.spans(found)
-        elif found.blob is None:
+    async def read(self, record: ObjectRecord) -> bytes:
+        if record.segments is not None:
+            spans = await self.store.spans(record)
+        elif record.blob is None:
             return b""
         else:
             spans = []
-            data = found.data if found.inline else self.blobs[found.blob]
+            data = record.data if record.inline else self.blobs[record.blob]
             assert data is not None
             return data
         pieces = []
@@ -79,7 +79,7 @@ class EngineAgainstDict(RuleBasedStateMachine):
         self.objects[key] = body
 
     @rule(key=keys, body=bodies)
-    def put_where_nothing_is(self, key: str, body: bytes) -> None:
+    def put_if_absent(self, key: str, body: bytes) -> None:
         condition = Condition(if_none_match=True)
         write = self.store.put(self.bucket, key, **self.content(body, True), condition=condition)
         if key not in self.objects:
@@ -92,14 +92,16 @@ class EngineAgainstDict(RuleBasedStateMachine):
 
     @rule(key=keys)
     def delete(self, key: str) -> None:
-        assert self.run(self.store.delete(self.bucket, key)) is (key in self.objects)
+        was_deleted = self.run(self.store.delete(self.bucket, key))
+        assert was_deleted is (key in self.objects)
         self.objects.pop(key, None)
 
     @precondition(lambda self: self.objects)
     @rule(key=keys, data=st.data())
     def copy(self, key: str, data: st.DataObject) -> None:
         source = data.draw(st.sampled_from(sorted(self.objects)))
-        self.run(self.store.copy(self.bucket, key, self.run(self.store.object(self.bucket, source))))
+        record = self.run(self.store.object(self.bucket, source))
+        self.run(self.store.copy(self.bucket, key, record))
         self.objects[key] = self.objects[source]
 
     # --- uploads ----------------------------------------------------------------------------------------
@@ -152,7 +154,8 @@ class EngineAgainstDict(RuleBasedStateMachine):
 
     @rule()
     def upkeep(self) -> None:
-        for blob in (dropped := self.run(self.store.garbage())):
+        dropped = self.run(self.store.garbage())
+        for blob in dropped:
             self.blobs.pop(blob, None)
         self.run(self.store.forget(*dropped))
 
@@ -169,18 +172,18 @@ class EngineAgainstDict(RuleBasedStateMachine):
                 self.bucket.id, prefix=prefix, delimiter=delimiter, after=after, limit=3
             )
         )
-        wanted = model_listing(self.objects, prefix, delimiter, after)
-        assert names(page) == wanted[:3]
-        assert page.truncated == (len(wanted) > 3)
+        expected = model_listing(self.objects, prefix, delimiter, after)
+        assert names(page) == expected[:3]
+        assert page.truncated == (len(expected) > 3)
 
     @invariant()
     def every_object_reads_as_its_bytes(self) -> None:
         if not hasattr(self, "bucket"):
             return
         for key, body in self.objects.items():
-            found = self.run(self.store.object(self.bucket, key, data=True))
-            assert self.run(self.read(found)) == body
-            assert found.size == len(body)
+            record = self.run(self.store.object(self.bucket, key, data=True))
+            assert self.run(self.read(record)) == body
+            assert record.size == len(body)
 
     def teardown(self) -> None:
         if not hasattr(self, "bucket"):

@@ -60,7 +60,10 @@ async def test_late_parts_cost_as_much_as_early_ones(start_engine: Any, is_nativ
         assert part.size == number
         if not is_native:
             await engine.segments(segments, start=start, length=part.size)
-    assert sum(steps[PARTS // 2 :]) < 1.3 * sum(steps[: PARTS // 2])
+
+    early_steps = sum(steps[: PARTS // 2])
+    late_steps = sum(steps[PARTS // 2 :])
+    assert late_steps < 1.3 * early_steps
 
 
 @pytest.mark.parametrize(
@@ -80,9 +83,13 @@ async def test_damaged_part_gives_an_error_or_the_right_offset(
     await warm.part(segments, PARTS)
     with contextlib.closing(sqlite3.connect(tmp_path / "metadata.db")) as database, database:
         database.execute(damage)
+
     for number in (PARTS, 40, 41, 65, PARTS):
         with pytest.raises(MetadataDamaged):
             await cold.part(segments, number)
         with contextlib.suppress(MetadataDamaged):
-            assert (await warm.part(segments, number))[0] == offset_of(number)
-    assert (await cold.part(segments, 39))[0] == offset_of(39)
+            start, _ = await warm.part(segments, number)
+            assert start == offset_of(number)
+
+    start, _ = await cold.part(segments, 39)
+    assert start == offset_of(39)

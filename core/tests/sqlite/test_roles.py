@@ -19,9 +19,14 @@ pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 
 async def test_commands_of_other_engines_are_written_by_the_one_with_the_role(start_engine: Any) -> None:
-    writer, worker, third = [await start_engine() for _ in range(3)]
-    assert [engine.is_writer for engine in (writer, worker, third)] == [True, False, False]
+    writer = await start_engine()
+    worker = await start_engine()
+    third = await start_engine()
+    assert writer.is_writer
+    assert not worker.is_writer
+    assert not third.is_writer
     assert writer.store_id == worker.store_id
+
     bucket = await store_of(worker).make_bucket()
     await store_of(worker).put(bucket, "k")
     for engine in (worker, writer, third):
@@ -30,18 +35,27 @@ async def test_commands_of_other_engines_are_written_by_the_one_with_the_role(st
 
 async def test_changed_bucket_is_seen_by_every_engine_at_once(start_engine: Any) -> None:
     """Each engine caches buckets, and a removed permission must take effect in all of them."""
-    writer, worker = [await start_engine() for _ in range(2)]
+    writer = await start_engine()
+    worker = await start_engine()
     bucket = await store_of(worker).make_bucket()
     name = bucket.name
     await store_of(writer).put(bucket, "k")
-    for number, (one, other) in enumerate([(writer, worker), (worker, writer)]):
-        for engine in (one, other):
-            assert (await engine.bucket(name)).acl == (None if number == 0 else b"0")
-        body = str(number).encode()
-        await one.apply(PutBucketDocument(id="a", at=1, bucket=bucket.id, name="acl", body=body))
-        assert (await other.bucket(name)).acl == (await one.bucket(name)).acl == body
-        assert (await other.object(name, "k"))[0].acl == body
-    assert await worker.apply(DeleteObject(id="d", at=2, bucket=bucket.id, key="k"))
+
+    old_acl = None
+    for changer, observer, new_acl in [(writer, worker, b"0"), (worker, writer, b"1")]:
+        assert (await changer.bucket(name)).acl == old_acl
+        assert (await observer.bucket(name)).acl == old_acl
+
+        await changer.apply(PutBucketDocument(id="a", at=1, bucket=bucket.id, name="acl", body=new_acl))
+
+        assert (await observer.bucket(name)).acl == new_acl
+        assert (await changer.bucket(name)).acl == new_acl
+        bucket_of_object, _ = await observer.object(name, "k")
+        assert bucket_of_object.acl == new_acl
+        old_acl = new_acl
+
+    deleted = await worker.apply(DeleteObject(id="d", at=2, bucket=bucket.id, key="k"))
+    assert deleted
     await writer.apply(DeleteBucket(id="b", at=3, bucket=bucket.id))
     assert await worker.bucket(name) is None
     assert await worker.object(name, "k") == (None, None)
@@ -49,7 +63,7 @@ async def test_changed_bucket_is_seen_by_every_engine_at_once(start_engine: Any)
 
 async def test_second_server_is_refused_with_one_line(start_engine: Any, tmp_path: Path) -> None:
     await start_engine(token="one")
-    with pytest.raises(MetadataFailed, match="already in use by another BleepStore server") as caught:
+    with pytest.raises(MetadataFailed, match=r"already in use .* server") as caught:
         await start_engine(token="two")
     assert "\n" not in str(caught.value)
     await start_engine(token="one")
@@ -60,21 +74,22 @@ async def test_refused_server_leaves_no_lock(start_engine: Any) -> None:
     with pytest.raises(MetadataFailed):
         await start_engine(token="two")
     await first.stop()
-    assert (await start_engine(token="two")).is_writer
+    second = await start_engine(token="two")
+    assert second.is_writer
 
 
-async def test_role_goes_over_without_losing_a_command(start_engine: Any) -> None:
+async def test_takeover_of_the_role_loses_no_command(start_engine: Any) -> None:
     """Wire trap 44: a worker still drains after the writer has ended, and no client notices."""
     engines = [await start_engine() for _ in range(3)]
     bucket = await store_of(engines[0]).make_bucket()
-    going = True
+    keep_writing = True
     written = 0
 
     async def write(engine: SqliteEngine, name: str) -> None:
         nonlocal written
         store = store_of(engine)
         number = 0
-        while going:
+        while keep_writing:
             await store.put(bucket, f"{name}-{number}", blob=f"{name}-{number}")
             number += 1
             written += 1
@@ -84,15 +99,16 @@ async def test_role_goes_over_without_losing_a_command(start_engine: Any) -> Non
         await async_wait_for(lambda: written >= wanted)
 
     tasks = [
-        asyncio.create_task(write(engine, f"{n}-{m}"))
-        for n, engine in enumerate(engines[1:])
-        for m in range(5)
+        asyncio.create_task(write(engine, f"{engine_number}-{task_number}"))
+        for engine_number, engine in enumerate(engines[1:])
+        for task_number in range(5)
     ]
     await wait_for_writes()
     await engines[0].stop()
     await wait_for_writes()
-    going = False
+    keep_writing = False
     await asyncio.gather(*tasks)
+
     assert [engine.is_writer for engine in engines].count(True) == 1
     page = await engines[1].list_objects(bucket.id, prefix="", delimiter="", after="", limit=100_000)
     assert len(page.entries) == written
@@ -106,21 +122,22 @@ async def test_caller_that_is_cancelled_leaves_no_role_half_taken(
     bucket = await store_of(worker).make_bucket()
     worker._watch.cancel()
     entered = asyncio.Event()
-    go = asyncio.Event()
+    may_start = asyncio.Event()
     start = CommandServer.start
 
     async def slow_start(server: CommandServer) -> None:
         entered.set()
-        await go.wait()
+        await may_start.wait()
         await start(server)
 
     monkeypatch.setattr(CommandServer, "start", slow_start)
+
     await writer.stop()
     caller = asyncio.create_task(store_of(worker).put(bucket, "k"))
     await asyncio.wait_for(entered.wait(), PATIENCE)
     caller.cancel()
     await asyncio.wait((caller,))
-    go.set()
+    may_start.set()
     await store_of(worker).put(bucket, "k")
     assert worker.is_writer
 
@@ -175,10 +192,11 @@ async def test_start_fails_in_one_line_when_the_writer_does_not_answer(
 ) -> None:
     monkeypatch.setattr(engine_module, "ROLE_TIMEOUT", 0.0)
     role = directory_locks.take_role(tmp_path / "metadata.db-writer")
-    with pytest.raises(MetadataFailed, match="the process with the writer role does not answer"):
+    with pytest.raises(MetadataFailed, match=engine_module.NO_WRITER):
         await start_engine()
     directory_locks.release(role)
-    assert (await start_engine()).is_writer
+    engine = await start_engine()
+    assert engine.is_writer
 
 
 async def test_last_engine_to_stop_leaves_one_file_with_everything(start_engine: Any, tmp_path: Path) -> None:

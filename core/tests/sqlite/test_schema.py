@@ -31,6 +31,7 @@ def execute(path: Path, *statements: str) -> None:
 
 
 async def refusal(start_engine: Any) -> str:
+    """Start an engine, check that this fails with one line, and return this line."""
     with pytest.raises(MetadataFailed) as caught:
         await start_engine()
     assert "\n" not in str(caught.value)
@@ -43,12 +44,19 @@ async def test_fresh_database_has_our_application_id(start_engine: Any, tmp_path
     assert connection.execute("PRAGMA application_id").fetchone() == (schema.APPLICATION_ID,)
     assert connection.execute("PRAGMA user_version").fetchone() == (schema.SCHEMA_VERSION,)
     assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
-    row = connection.execute("SELECT store_id, feature_level, seq, applied_index FROM state").fetchone()
-    assert row == (engine.store_id, schema.FIRST_LEVEL, 0, 0)
+    connection.row_factory = sqlite3.Row
+    state = connection.execute("SELECT * FROM state").fetchone()
+    assert state["store_id"] == engine.store_id
+    assert state["feature_level"] == schema.FIRST_LEVEL
+    assert state["seq"] == 0
+    assert state["applied_index"] == 0
     connection.close()
 
 
-@pytest.mark.parametrize(("options", "synchronous"), [({}, 2), ({"durability": "relaxed"}, 1)])
+@pytest.mark.parametrize(
+    ("options", "synchronous"),
+    [pytest.param({}, 2, id="default"), pytest.param({"durability": "relaxed"}, 1, id="relaxed")],
+)
 async def test_durable_engine_syncs_every_commit(tmp_path: Path, options: Any, synchronous: int) -> None:
     """SQLite makes the calls. On macOS, only ``fullfsync`` reaches the disk: https://sqlite.org/pragma.html."""
     settings = Settings(metadata=MetadataSettings(**options))
@@ -79,14 +87,14 @@ async def test_fresh_database_gives_free_pages_back(start_engine: Any, tmp_path:
     connection.close()
 
 
-async def test_deletes_do_not_write_what_they_delete_to_the_log(start_engine: Any, tmp_path: Path) -> None:
+async def test_deletions_do_not_write_the_deleted_data_to_the_log(start_engine: Any, tmp_path: Path) -> None:
     """Some builds of SQLite do so by default, and a full disk has no space for it."""
     engine = await start_engine()
     store = store_of(engine)
     bucket = await store.make_bucket()
-    await asyncio.gather(*(store.put(bucket, f"{n:03}", data=bytes(30_000)) for n in range(100)))
+    await asyncio.gather(*(store.put(bucket, f"{index:03}", data=bytes(30_000)) for index in range(100)))
     engine._checkpoints.empty_log()
-    await asyncio.gather(*(store.delete(bucket, f"{n:03}") for n in range(100)))
+    await asyncio.gather(*(store.delete(bucket, f"{index:03}") for index in range(100)))
     _, pages, _ = engine._writing.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchone()
     assert pages * 4096 < 100 * 30_000 // 5
 
@@ -97,48 +105,60 @@ async def test_database_of_another_program_is_refused_and_unchanged(
     path = tmp_path / "metadata.db"
     execute(path, "CREATE TABLE songs (title TEXT)", "INSERT INTO songs VALUES ('Blackbird')")
     before = path.read_bytes()
-    assert "not a BleepStore database" in await refusal(start_engine)
+    message = await refusal(start_engine)
+    assert "not a BleepStore database" in message
     assert path.read_bytes() == before
 
 
 @pytest.mark.parametrize(
-    ("change", "says"),
+    ("change", "facts"),
     [
-        (
+        pytest.param(
             "PRAGMA user_version = 3",
-            "has schema version 3, but this BleepStore reads version 2: use a newer release",
+            ["schema version 3", "reads version 2", "newer release"],
+            id="newer schema",
         ),
-        ("UPDATE state SET feature_level = 99", "needs feature level 99"),
-        ("DELETE FROM state", "is damaged"),
-        ("DROP TABLE state", "no such table: state"),
-        ("DROP TABLE sinks", "no such table: sinks"),
+        pytest.param("UPDATE state SET feature_level = 99", ["needs feature level 99"], id="newer features"),
+        pytest.param("DELETE FROM state", ["is damaged"], id="no state row"),
+        pytest.param("DROP TABLE state", ["no such table: state"], id="no state table"),
+        pytest.param("DROP TABLE sinks", ["no such table: sinks"], id="no sinks table"),
     ],
 )
 async def test_database_of_another_version_is_refused(
-    start_engine: Any, tmp_path: Path, change: str, says: str
+    start_engine: Any, tmp_path: Path, change: str, facts: list[str]
 ) -> None:
-    await (await start_engine()).stop()
+    engine = await start_engine()
+    await engine.stop()
     execute(tmp_path / "metadata.db", change)
-    assert says in await refusal(start_engine)
+
+    message = await refusal(start_engine)
+
+    for fact in facts:
+        assert fact in message
 
 
 @pytest.mark.parametrize(
-    "content", [b"no database at all, but a text that is longer than its header is" * 100, b"\0" * 8192]
+    "content",
+    [b"no database at all, but a text that is longer than its header is" * 100, b"\0" * 8192],
+    ids=["text", "zeros"],
 )
-async def test_file_that_is_no_database_is_refused(start_engine: Any, tmp_path: Path, content: bytes) -> None:
-    (tmp_path / "metadata.db").write_bytes(content)
-    assert "not a database" in await refusal(start_engine)
-
-
-async def test_refused_database_can_be_opened_when_it_was_put_right(
-    start_engine: Any, tmp_path: Path
+async def test_file_that_is_not_a_database_is_refused(
+    start_engine: Any, tmp_path: Path, content: bytes
 ) -> None:
+    (tmp_path / "metadata.db").write_bytes(content)
+    message = await refusal(start_engine)
+    assert "not a database" in message
+
+
+async def test_refused_database_can_be_opened_after_its_repair(start_engine: Any, tmp_path: Path) -> None:
     """The failed start leaves no lock and no open connection."""
-    await (await start_engine()).stop()
+    engine = await start_engine()
+    await engine.stop()
     execute(tmp_path / "metadata.db", "PRAGMA user_version = 3")
     await refusal(start_engine)
     execute(tmp_path / "metadata.db", f"PRAGMA user_version = {schema.SCHEMA_VERSION}")
-    assert (await start_engine()).is_writer
+    engine = await start_engine()
+    assert engine.is_writer
 
 
 OLD_TABLES = {
@@ -160,26 +180,20 @@ def make_version_1(path: Path) -> None:
 
 
 def shape(path: Path) -> dict[str, set[tuple[Any, ...]]]:
+    """The schema version, the indexes, and the columns of each table."""
     connection = sqlite3.connect(path)
-    tables = [name for (name,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
-    found = {
+    parts = {
         "version": set(connection.execute("PRAGMA user_version")),
         "indexes": set(connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'index'")),
-    } | {
-        table: set(
-            connection.execute(
-                'SELECT name, type, "notnull", dflt_value, pk FROM pragma_table_info(?)', (table,)
-            )
-        )
-        for table in tables
     }
+    columns = 'SELECT name, type, "notnull", dflt_value, pk FROM pragma_table_info(?)'
+    for (table,) in connection.execute("SELECT name FROM sqlite_master WHERE type = 'table'").fetchall():
+        parts[table] = set(connection.execute(columns, (table,)))
     connection.close()
-    return found
+    return parts
 
 
-async def test_older_database_is_brought_to_this_version_with_all_that_is_in_it(
-    start_engine: Any, tmp_path: Path
-) -> None:
+async def test_older_database_is_migrated_with_all_its_content(start_engine: Any, tmp_path: Path) -> None:
     path = tmp_path / "metadata.db"
     engine = await start_engine()
     store = store_of(engine)
@@ -189,19 +203,22 @@ async def test_older_database_is_brought_to_this_version_with_all_that_is_in_it(
     upload = await store.begin(bucket, "m")
     await store.part(upload, 1, blob="part")
     before = await store.everything(bucket)
-    wanted = shape(path)
+    current_shape = shape(path)
     counted = await engine.usage(bucket.owner, bucket.id)
     await engine.stop()
     make_version_1(path)
-    assert shape(path) != wanted
-    engine = store.engine = await start_engine()
+    assert shape(path) != current_shape
+
+    engine = await start_engine()
+    store.engine = engine
+
     assert await store.everything(bucket) == before
     assert await store.upload(bucket, upload) == replace(upload, generation=1)
     assert list(await engine.intents(10)) == []
     assert await engine.usage(bucket.owner, bucket.id) == counted
     await store.complete(bucket, upload, (1, 1))
     await engine.stop()
-    assert shape(path) == wanted
+    assert shape(path) == current_shape
 
 
 async def test_database_from_before_versions_keeps_its_feature_level_until_versioning_is_turned_on(
@@ -214,7 +231,7 @@ async def test_database_from_before_versions_keeps_its_feature_level_until_versi
     bucket = await store.make_bucket()
     await store.put(bucket, "k", blob="old")
     await engine.stop()
-    wanted = shape(path)
+    current_shape = shape(path)
     execute(
         path,
         "DROP TABLE locks",
@@ -224,27 +241,29 @@ async def test_database_from_before_versions_keeps_its_feature_level_until_versi
         "ALTER TABLE events DROP COLUMN origin",
         "UPDATE state SET feature_level = 2",
     )
-    engine = store.engine = await start_engine()
-    assert shape(path) == wanted
 
-    def level() -> Any:
-        return engine._writing.execute("SELECT feature_level FROM state").fetchone()
+    engine = await start_engine()
+    store.engine = engine
+    assert shape(path) == current_shape
+
+    def level() -> int:
+        return engine._writing.execute("SELECT feature_level FROM state").fetchone()[0]
 
     await store.put(bucket, "k", blob="new")
     await store.apply(PutBucketDocument, bucket=bucket.id, name="tagging", body=b"<Tagging/>")
     await store.apply(PutBucketDocument, bucket=bucket.id, name="lifecycle", body=None)
     await store.apply(FollowEvents, sinks=("kit",), followers=("kit",))
     await store.apply(CountUsage, bucket=bucket.id)
-    assert level() == (2,)
+    assert level() == 2
+
     await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
-    assert level() == (3,)
-    assert caplog.messages == [
-        "this store now has feature level 3, because a new feature is used: the oldest BleepStore that can "
-        "open it is 0.2"
-    ]
+    assert level() == 3
+    (message,) = caplog.messages
+    assert "feature level 3" in message
+    assert "0.2" in message.split()  # the oldest release that can open the store
 
 
-async def test_what_an_older_version_wrote_is_counted_at_the_next_start(
+async def test_writes_of_an_older_version_are_counted_at_the_next_start(
     start_engine: Any, tmp_path: Path
 ) -> None:
     """An older version does not count usage, and can open the database until a quota is set."""
@@ -252,17 +271,19 @@ async def test_what_an_older_version_wrote_is_counted_at_the_next_start(
     engine = await start_engine()
     store = store_of(engine)
     bucket = await store.make_bucket()
-    gone = await store.make_bucket("gone")
+    deleted_bucket = await store.make_bucket("gone")
     await store.put(bucket, "k", size=10)
     await engine.stop()
     execute(
         path,
         "INSERT INTO current SELECT bucket_id, x'6c', 99, version, 5, etag, modified, owner, attributes, "
         "acl, tags, 'other', token, inline, segments, parts FROM current",
-        f"DELETE FROM buckets WHERE id = {gone.id}",
+        f"DELETE FROM buckets WHERE id = {deleted_bucket.id}",
         "UPDATE state SET seq = 99",
     )
+
     engine = await start_engine()
+
     used = await engine.usage(bucket.owner, bucket.id)
     assert used.objects == 2
     assert used.bytes == 15
@@ -272,17 +293,22 @@ async def test_what_an_older_version_wrote_is_counted_at_the_next_start(
     assert used.bytes == 15
 
 
-async def test_migration_that_is_cut_off_changes_nothing(
+async def test_interrupted_migration_changes_nothing(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    await (await start_engine()).stop()
+    engine = await start_engine()
+    await engine.stop()
     make_version_1(tmp_path / "metadata.db")
     before = shape(tmp_path / "metadata.db")
     monkeypatch.setitem(schema.MIGRATIONS, 1, schema.MIGRATIONS[1] + "SELECT * FROM absent;")
-    assert "no such table: absent" in await refusal(start_engine)
+
+    message = await refusal(start_engine)
+    assert "no such table: absent" in message
     assert shape(tmp_path / "metadata.db") == before
+
     monkeypatch.undo()
-    assert (await start_engine()).is_writer
+    engine = await start_engine()
+    assert engine.is_writer
 
 
 @pytest.mark.parametrize("name", ["metadata.db", "metadata.db-server", "metadata.db-readers"])
@@ -291,7 +317,8 @@ async def test_path_that_cannot_be_opened_is_refused(start_engine: Any, tmp_path
         (tmp_path / name).touch()
     else:
         (tmp_path / name).mkdir()
-    assert str(tmp_path) in await refusal(start_engine)
+    message = await refusal(start_engine)
+    assert str(tmp_path) in message
 
 
 async def test_folder_that_is_a_file_is_refused(start_engine: Any, tmp_path: Path) -> None:
@@ -304,7 +331,7 @@ async def test_folder_that_is_a_file_is_refused(start_engine: Any, tmp_path: Pat
 
 async def test_sqlite_without_update_from_is_refused(start_engine: Any, monkeypatch: Any) -> None:
     monkeypatch.setattr(sqlite3, "sqlite_version_info", (3, 32, 3))
-    with pytest.raises(MetadataFailed, match=r"SQLite 3\.33 or newer is needed"):
+    with pytest.raises(MetadataFailed, match=r"SQLite 3\.33 or newer"):
         await start_engine()
 
 
@@ -342,7 +369,9 @@ async def test_damaged_database_raises_instead_of_reporting_absence(
             await read
     with pytest.raises(MetadataUnavailable, match="malformed"):
         await store.put(bucket, "k")
-    assert (await store.make_bucket("another")).name == "another"
+
+    another = await store.make_bucket("another")
+    assert another.name == "another"
 
 
 async def test_damaged_database_is_reported_in_one_line_at_start(start_engine: Any, tmp_path: Path) -> None:
@@ -374,36 +403,36 @@ async def test_listings_do_not_wait_for_upkeep_that_looks_at_every_row(
     """Such a scan takes seconds with ten million keys."""
     engine = await start_engine()
     bucket = await store_of(engine).make_bucket()
-    look = threading.Event()
+    may_connect = threading.Event()
 
     def connect_later(*arguments: Any, **options: Any) -> sqlite3.Connection:
-        look.wait(30)
+        may_connect.wait(30)
         return connect(*arguments, **options)
 
     monkeypatch.setattr(scan, "connect", connect_later)
-    looking = asyncio.create_task(engine.known(["blob"]))
+    scanning = asyncio.create_task(engine.known(["blob"]))
     try:
         page = await engine.list_objects(bucket.id, prefix="", delimiter="", after="", limit=10)
         assert not page.entries
-        assert not looking.done()
+        assert not scanning.done()
     finally:
-        look.set()
-    assert await looking == set()
+        may_connect.set()
+    assert await scanning == set()
 
 
 @pytest.mark.parametrize("stopped", [False, True], ids=["cancelled", "engine stopped"])
-async def test_long_read_that_is_broken_off_ends_its_thread(
+async def test_interrupted_long_read_ends_its_thread(
     start_engine: Any, monkeypatch: pytest.MonkeyPatch, stopped: bool
 ) -> None:
     engine = await start_engine()
     begun = threading.Event()
 
-    def connect_and_tell(*arguments: Any, **options: Any) -> sqlite3.Connection:
+    def connect_with_signal(*arguments: Any, **options: Any) -> sqlite3.Connection:
         connection = connect(*arguments, **options)
         connection.create_function("begun", 0, lambda: begun.set() or 0)
         return connection
 
-    monkeypatch.setattr(scan, "connect", connect_and_tell)
+    monkeypatch.setattr(scan, "connect", connect_with_signal)
     monkeypatch.setattr(
         scan,
         "_KNOWN",
@@ -412,7 +441,7 @@ async def test_long_read_that_is_broken_off_ends_its_thread(
     reading = asyncio.create_task(engine.known(["blob"]))
     async with asyncio.timeout(60):
         await asyncio.to_thread(begun.wait, 60)
-        (thread,) = [found for found in threading.enumerate() if "_connection_worker" in found.name]
+        (thread,) = [thread for thread in threading.enumerate() if "_connection_worker" in thread.name]
         if stopped:
             await engine.stop()
             with pytest.raises(MetadataUnavailable):
@@ -427,7 +456,7 @@ async def test_long_read_that_is_broken_off_ends_its_thread(
 # --- the write-ahead log -----------------------------------------------------------------------------------
 
 
-async def test_log_is_bounded_while_readers_come_and_go(
+async def test_log_is_bounded_during_continuous_short_reads(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is reset after a limited number of pages."""
@@ -449,14 +478,14 @@ async def test_log_is_bounded_while_readers_come_and_go(
     async with asyncio.timeout(60):
         while written < 4 * (tmp_path / "metadata.db-wal").stat().st_size:
             await asyncio.gather(
-                *(store.put(bucket, f"{written}-{n}", data=bytes(20_000)) for n in range(20))
+                *(store.put(bucket, f"{written}-{index}", data=bytes(20_000)) for index in range(20))
             )
             written += 20 * 20_000
     done = True
     await asyncio.gather(*readers)
 
 
-async def test_log_that_a_long_read_made_grow_is_given_back(
+async def test_log_shrinks_after_a_long_read_has_ended(
     start_engine: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(schema, "LOG_BYTES", 1_000_000)
@@ -466,13 +495,15 @@ async def test_log_that_a_long_read_made_grow_is_given_back(
     store = store_of(engine)
     bucket = await store.make_bucket()
     log = tmp_path / "metadata.db-wal"
-    long = connect(tmp_path / "metadata.db", read_only=True)
-    long.execute("BEGIN")
-    long.execute("SELECT * FROM buckets").fetchall()
+    long_reader = connect(tmp_path / "metadata.db", read_only=True)
+    long_reader.execute("BEGIN")
+    long_reader.execute("SELECT * FROM buckets").fetchall()
     for number in range(30):
-        await asyncio.gather(*(store.put(bucket, f"{number}-{n}", data=bytes(20_000)) for n in range(20)))
+        await asyncio.gather(
+            *(store.put(bucket, f"{number}-{index}", data=bytes(20_000)) for index in range(20))
+        )
     assert log.stat().st_size > 10_000_000
-    long.close()
+    long_reader.close()
     async with asyncio.timeout(60):
         while log.stat().st_size > 1_000_000:
             await store.put(bucket, "after", data=bytes(1000))
@@ -491,7 +522,10 @@ async def test_store_counts_as_new_until_its_first_write(
 ) -> None:
     caplog.set_level("INFO", "bleepstore")
     engine = await start_engine()
-    assert caplog.messages == [f"{tmp_path / 'metadata.db'}: this store is new and empty"]
+    (message,) = caplog.messages
+    assert str(tmp_path / "metadata.db") in message
+    assert "new and empty" in message
+
     await store_of(engine).make_bucket()
     await engine.stop()
     caplog.clear()

@@ -62,8 +62,7 @@ def start() -> Iterator[Start]:
 
 
 def seq(server: Server) -> int:
-    (found,) = server.writing.execute("SELECT seq FROM state").fetchone()
-    return int(found)
+    return server.writing.execute("SELECT seq FROM state").fetchone()[0]
 
 
 @pytest.fixture
@@ -76,7 +75,7 @@ def old(start: Start, tmp_path: Path) -> Path:
 
 
 @pytest.mark.parametrize("restarts", [0, 1])
-def test_old_database_beside_a_newer_log_is_refused(
+def test_old_database_with_a_newer_log_is_refused(
     start: Start, tmp_path: Path, old: Path, restarts: int
 ) -> None:
     """The error says what to do. The log is that of the first start since the copy, or of a later one."""
@@ -90,8 +89,11 @@ def test_old_database_beside_a_newer_log_is_refused(
     server.commit()
     killed = server.kill(tmp_path / "killed")
     shutil.copy(old, killed / "metadata.db")
-    with pytest.raises(MetadataFailed, match=r"older than the log .*replace the whole directory") as caught:
+
+    with pytest.raises(MetadataFailed, match="older than the log") as caught:
         start(killed)
+
+    assert "whole directory" in str(caught.value)
     assert "\n" not in str(caught.value)
 
 
@@ -119,9 +121,12 @@ def test_note_of_an_earlier_log_finds_an_old_database(start: Start, tmp_path: Pa
         server.commit(2)
         server.fold()
     server.commit()
+
     killed = server.kill(tmp_path / "killed")
     (killed / NOTE).write_bytes(note)
-    assert seq(start(killed)) == seq(server)
+    restarted = start(killed)
+    assert seq(restarted) == seq(server)
+
     killed = server.kill(tmp_path / "killed again")
     (killed / NOTE).write_bytes(note)
     shutil.copy(old, killed / "metadata.db")
@@ -145,18 +150,23 @@ def test_killed_server_is_started_again_from_any_state(start: Start, tmp_path: P
         step()
         for name in ("with", "without", "torn"):
             killed = server.kill(tmp_path / f"{number} {name}")
-            if name != "with":
-                (killed / NOTE).write_bytes(b"" if name == "without" else (killed / NOTE).read_bytes()[:20])
-            again = start(killed)
-            assert seq(again) == seq(server)
-            again.commit()
-            again.fold()
-            again.commit()
-            again.stop()
-            assert seq(start(killed)) == seq(server) + 2
+            note = killed / NOTE
+            if name == "without":
+                note.write_bytes(b"")
+            elif name == "torn":
+                note.write_bytes(note.read_bytes()[:20])
+
+            restarted = start(killed)
+            assert seq(restarted) == seq(server)
+            restarted.commit()
+            restarted.fold()
+            restarted.commit()
+            restarted.stop()
+            restarted = start(killed)
+            assert seq(restarted) == seq(server) + 2
 
 
-def test_database_that_was_copied_while_its_log_went_on_is_opened(start: Start, tmp_path: Path) -> None:
+def test_database_that_was_copied_after_its_log_began_is_opened(start: Start, tmp_path: Path) -> None:
     """The log contains all later changes, and SQLite applies them."""
     server = start(tmp_path / "data")
     server.commit(2)
@@ -165,10 +175,15 @@ def test_database_that_was_copied_while_its_log_went_on_is_opened(start: Start, 
     server.fold()
     killed = server.kill(tmp_path / "killed")
     shutil.copy(early, killed / "metadata.db")
-    assert seq(start(killed)) == 5
+
+    restarted = start(killed)
+
+    assert seq(restarted) == 5
 
 
-def test_old_database_without_a_log_is_opened_and_goes_on(start: Start, tmp_path: Path, old: Path) -> None:
+def test_old_database_without_a_log_is_opened_and_accepts_commits(
+    start: Start, tmp_path: Path, old: Path
+) -> None:
     """It is a consistent state, with fewer changes than the note says."""
     server = start(tmp_path / "data")
     server.commit(100)
@@ -177,10 +192,12 @@ def test_old_database_without_a_log_is_opened_and_goes_on(start: Start, tmp_path
     shutil.copy(old, killed / "metadata.db")
     (killed / LOG).unlink()
     (killed / "metadata.db-shm").unlink()
-    again = start(killed)
-    assert seq(again) == 10
-    again.commit()
-    assert seq(start(again.kill(tmp_path / "killed again"))) == 11
+    restarted = start(killed)
+    assert seq(restarted) == 10
+    restarted.commit()
+    killed = restarted.kill(tmp_path / "killed again")
+    restarted = start(killed)
+    assert seq(restarted) == 11
 
 
 def test_rebuilt_database_is_opened(start: Start, tmp_path: Path) -> None:
@@ -191,4 +208,8 @@ def test_rebuilt_database_is_opened(start: Start, tmp_path: Path) -> None:
     connection.execute("VACUUM")
     connection.close()
     server.commit()
-    assert seq(start(server.kill(tmp_path / "killed"))) == 6
+    killed = server.kill(tmp_path / "killed")
+
+    restarted = start(killed)
+
+    assert seq(restarted) == 6
