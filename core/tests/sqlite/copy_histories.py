@@ -143,7 +143,8 @@ class Commands:
         return {**place, "key": version.key.decode()}, version
 
     def source(self, bucket: int | None = None) -> tuple[Source, Version]:
-        version = self.version(bucket := bucket or self.bucket())
+        bucket = bucket or self.bucket()
+        version = self.version(bucket)
         key = version.key.decode()
         seq = version.seq
         etag = version.etag
@@ -232,16 +233,16 @@ def _drop_rows(new: Commands) -> dict[str, Any]:
 def _commit_object(new: Commands) -> dict[str, Any]:
     place = new.place()
     condition = Condition(if_none_match=new.often(0.1))
-    made = {"content": new.content(), "etag": f"e{new.number}", "properties": new.properties()}
-    return {**place, **made, "condition": condition, "replica": new.replica(place["at"] - 5000)}
+    written = {"content": new.content(), "etag": f"e{new.number}", "properties": new.properties()}
+    return {**place, **written, "condition": condition, "replica": new.replica(place["at"] - 5000)}
 
 
 @makes(CopyObject, 4)
 def _copy_object(new: Commands) -> dict[str, Any]:
     place = new.place()
     (source, version) = new.source()
-    made = {"source": source, "etag": version.etag, "properties": new.properties(version.encryption)}
-    return {**place, **made, "annotations_of": source if new.often(0.7) else None}
+    written = {"source": source, "etag": version.etag, "properties": new.properties(version.encryption)}
+    return {**place, **written, "annotations_of": source if new.often(0.7) else None}
 
 
 @makes(RestoreVersion, 4)
@@ -384,8 +385,8 @@ def _commit_rename(new: Commands) -> dict[str, Any]:
 def _adopt_object(new: Commands) -> dict[str, Any]:
     place, version = new.existing(latest=True)
     content = new.chance.choice((None, Content(size=3, blob=f"blob-{new.number}")))
-    found = {"content": content, "etag": "e", "modified": place["at"], "attributes": Attributes()}
-    return {**place, **found, "seq": version.seq, "owner": OWNER}
+    adopted = {"content": content, "etag": "e", "modified": place["at"], "attributes": Attributes()}
+    return {**place, **adopted, "seq": version.seq, "owner": OWNER}
 
 
 @makes(RecordAttempt, 1)

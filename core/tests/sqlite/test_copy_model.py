@@ -51,8 +51,18 @@ FIRST_SEED = 1000 * int(SEED or 0)
 WITHOUT_OBJECTS = {AddOverhead, WatchBucket, WalkExisting, QueueVersions, RecordTarget}
 """Commands for a bucket that have no key, and change no row of an object."""
 CHANGE_ROWS = (
-    *(CommitObject, CopyObject, RestoreVersion, RenameObject, DeleteObject, PutObjectDocument),
-    *(PutAnnotation, DeleteAnnotation, RekeyAnnotation, RekeyVersion, CompleteUpload, AdoptObject),
+    CommitObject,
+    CopyObject,
+    RestoreVersion,
+    RenameObject,
+    DeleteObject,
+    PutObjectDocument,
+    PutAnnotation,
+    DeleteAnnotation,
+    RekeyAnnotation,
+    RekeyVersion,
+    CompleteUpload,
+    AdoptObject,
 )
 _HOLDERS = """
     SELECT blob, inline, size, attributes FROM current WHERE blob IS NOT NULL
