@@ -1,7 +1,7 @@
 """Opens the files that settings name, for ``bleepstore config check``.
 
-The server itself starts without some of them, such as the root key or the authorities of a webhook. A missing
-file is only a warning, because a configuration is often checked on a machine without its secrets.
+The server starts without some of them, such as the root key or the CA file of a webhook. A missing file is
+only a warning, because a configuration is often checked on a machine without its secrets.
 """
 
 from __future__ import annotations
@@ -44,41 +44,48 @@ def check_files(
     """
     errors = list[str]()
     warnings = list[str]()
-    sections = [((), settings), *((tuple(name.split(".")), one) for name, one in settings.sections.items())]
-    for at, path in (item for start, section in sections for item in _paths(section, start)):
-        is_shared_key = dotted(at) == "auth.key_file" and settings.metadata.engine == "raft"
-        problem = None if dotted(at) in CREATED and not is_shared_key else _problem(path)
-        has_keys = path is settings.encryption.root_key_file or path is backup_key
-        if problem is None:
-            if has_keys:
+    for key_path, path in _all_paths(settings):
+        setting = dotted(key_path)
+        is_shared_key = setting == "auth.key_file" and settings.metadata.engine == "raft"
+        is_created = setting in CREATED and not is_shared_key
+        holds_keys = path is settings.encryption.root_key_file or path is backup_key
+
+        error_number = None if is_created else _read_error(path)
+        if error_number is None:
+            if holds_keys:
                 try:
                     read_key_file(path)
                 except KeyUnavailable as fault:
-                    errors.append(f"{dotted(at)}: {fault}".replace(str(path), settings.shown(path)))
+                    errors.append(f"{setting}: {fault}".replace(str(path), settings.shown(path)))
             continue
-        message = f"{dotted(at)}: {settings.shown(path)}: {os.strerror(problem)}"
-        if path is backup_key and problem == errno.ENOENT:
+
+        message = f"{setting}: {settings.shown(path)}: {os.strerror(error_number)}"
+        name = key_path[-1]
+        is_missing = error_number == errno.ENOENT
+        if path is backup_key and is_missing:
             warnings.append(f"{message}; the server cannot make backups without this file")
         elif is_shared_key:
             warnings.append(f"{message}; a node does not create this file, but needs it for users")
-        elif at[-1] in READ and problem == errno.ENOENT:
+        elif name in READ and is_missing:
             warnings.append(f"{message}; the server needs this file")
-        elif at[-1] in READ or has_keys:
+        elif name in READ or holds_keys:
             errors.append(message)
-        elif at[-1].endswith(("_file", "_files")):
-            warnings.append(
-                message if problem != errno.ENOENT else f"{message}, unless the plugin creates it"
-            )
+        elif name.endswith(("_file", "_files")):
+            warnings.append(f"{message}, unless the plugin creates it" if is_missing else message)
+
     if errors:
-        raise ConfigError("; ".join(map(with_source, errors)))
-    return [*map(with_source, (*warnings, *_unusable_certificate(settings)))]
+        raise ConfigError("; ".join(with_source(error) for error in errors))
+    warnings += _unusable_certificate(settings)
+    return [with_source(warning) for warning in warnings]
 
 
 def _unusable_certificate(settings: Settings) -> Iterator[str]:
     """Describe an unusable certificate. It is only a warning, because CI may use placeholders."""
     certificate = settings.server.tls.certificate
     key = settings.server.tls.key
-    if certificate is None or key is None or not (certificate.is_file() and key.is_file()):
+    if certificate is None or key is None:
+        return
+    if not certificate.is_file() or not key.is_file():
         return
     if b"ENCRYPTED" in key.read_bytes():  # OpenSSL would ask for the passphrase
         yield f"server.tls.key: {settings.shown(key)}: is encrypted; decrypt it with `openssl pkey`"
@@ -86,26 +93,33 @@ def _unusable_certificate(settings: Settings) -> Iterator[str]:
     try:
         load_certificate(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), certificate, key)
     except UnusableFile as error:
-        name, path = ("certificate", certificate) if error.filename == certificate else ("key", key)
+        is_certificate = error.filename == certificate
+        name = "certificate" if is_certificate else "key"
+        path = certificate if is_certificate else key
         yield f"server.tls.{name}: {settings.shown(path)}: {error.strerror}; the server cannot use it"
 
 
 def check_folder(settings: Settings) -> list[str]:
     """Check that ``storage.files.path`` can be served, and return warnings. Raises ConfigError."""
-    section = settings.sections.get(f"storage.{FILES}") if settings.storage.backend == FILES else None
-    if section is None:
+    section = settings.sections.get(f"storage.{FILES}")
+    if section is None or settings.storage.backend != FILES:
         return []
-    if _problem(section.path) == errno.ENOENT:
+    if _read_error(section.path) == errno.ENOENT:
         name = f"storage.{FILES}.path"
         return [f"{name}: {settings.shown(section.path)} does not exist; the server needs this folder"]
     # Without a location, the command line of the server may name the data directory.
-    if is_located(settings) and (database := database_path(settings)):
-        check_served_store(settings, database)
+    if is_located(settings):
+        database = database_path(settings)
+        if database is not None:
+            check_served_store(settings, database)
     return []
 
 
 def check_exclusions(settings: Settings) -> tuple[list[str], list[str]]:
-    """The warnings of a start about ``storage.files.exclude``, and notes that do not fail ``--strict``."""
+    """Check ``storage.files.exclude``.
+
+    Returns the warnings that the server would log at startup, and notes that do not fail ``--strict``.
+    """
     section = settings.sections.get(f"storage.{FILES}")
     if section is None or settings.storage.backend != FILES:
         return [], []
@@ -124,6 +138,13 @@ def check_exclusions(settings: Settings) -> tuple[list[str], list[str]]:
     return warnings, notes
 
 
+def _all_paths(settings: Settings) -> Iterator[tuple[KeyPath, Path]]:
+    """Yield each path with the key of its setting, first for the core and then for the plugins."""
+    yield from _paths(settings, ())
+    for name, section in settings.sections.items():
+        yield from _paths(section, tuple(name.split(".")))
+
+
 def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:
     if isinstance(value, Path):
         yield at, value
@@ -140,8 +161,8 @@ def _paths(value: Any, at: KeyPath) -> Iterator[tuple[KeyPath, Path]]:
             yield from _paths(getattr(value, field.name), (*at, field.name))
 
 
-def _problem(path: Path) -> int | None:
-    """The number of the error that reading the file would cause."""
+def _read_error(path: Path) -> int | None:
+    """The ``errno`` that reading the file would cause, or ``None`` if it can be read."""
     try:
         mode = path.stat().st_mode
         if stat.S_ISREG(mode):  # opening a pipe would wait for its writer
