@@ -182,70 +182,79 @@ class Rules:
     @property
     def prefixes(self) -> list[str]:
         """The shortest list of prefixes that covers all rules. None of them is the beginning of another."""
-        found: list[str] = []
+        shortest: list[str] = []
         for prefix in sorted(rule.prefix for rule in self.all):
-            if not found or not prefix.startswith(found[-1]):
-                found.append(prefix)
-        return found
+            if not shortest or not prefix.startswith(shortest[-1]):
+                shortest.append(prefix)
+        return shortest
 
     def matching(self, version: Version) -> Iterator[ParsedLifecycleRule]:
         """Yield the rules whose filter includes a version."""
         tags = _tags(version.tags)
         for length in self._lengths:
             prefix = version.key[:length]
-            found = self._by_filter.get((prefix, None), [])
+            candidates = self._by_filter.get((prefix, None), [])
             if tags:
-                tagged = [one for tag in tags for one in self._by_filter.get((prefix, tag), ())]
-                found = sorted(found + tagged)  # in the order of the document
-            for _, rule in found:
+                tagged = [entry for tag in tags for entry in self._by_filter.get((prefix, tag), ())]
+                candidates = sorted(candidates + tagged)  # in the order of the document
+            for _, rule in candidates:
                 if matches(rule, version):
                     yield rule
 
     def expiration(self, version: Version) -> Due | None:
         """The first expiration of a version."""
-        found: Due | None = None
+        earliest: Due | None = None
         for rule in self.matching(version):
             at = due(rule, version, self.day)
-            if at is not None and (found is None or at < found.at):
-                found = Due(at, rule, _expiring(version))
-        return found
+            if at is not None and (earliest is None or at < earliest.at):
+                earliest = Due(at, rule, _expiring(version))
+        return earliest
 
     def upload_expiration(self, key: str, begun: int) -> Due | None:
         """The first abort of a multipart upload that was initiated at ``begun``."""
-        found: Due | None = None
+        earliest: Due | None = None
         for rule in self.matching(Version(key)):
             if rule.abort_days is not None:
                 at = next_midnight(begun + rule.abort_days * self.day, self.day)
-                if found is None or at < found.at:
-                    found = Due(at, rule, Action.ABORT_UPLOAD)
-        return found
+                if earliest is None or at < earliest.at:
+                    earliest = Due(at, rule, Action.ABORT_UPLOAD)
+        return earliest
 
     def due(self, version: Version, now: int) -> Due | None:
         """The action that is due for a version at the time ``now``. Expirations come before transitions."""
         expiration = self.expiration(version)
-        return (
-            expiration if expiration is not None and expiration.at <= now else self.transition(version, now)
-        )
+        if expiration is not None and expiration.at <= now:
+            return expiration
+        return self.transition(version, now)
 
     def transition(self, version: Version, now: int) -> Due | None:
         """The due transition to the last class of :data:`CLASSES`, or ``None`` if nothing changes."""
         if version.marker:
             return None
-        found: Due | None = None
+        chosen: Due | None = None
         rank = CLASSES.index(version.storage_class) if version.storage_class in CLASSES else 0
         for rule in self.matching(version):
-            small = version.size < MINIMUM_BYTES and rule.larger is None and rule.smaller is None
-            for one in () if small else rule.transitions if version.since is None else rule.old_transitions:
-                if version.newer < one.newer:
+            has_size_filter = rule.larger is not None or rule.smaller is not None
+            if version.size < MINIMUM_BYTES and not has_size_filter:
+                continue
+
+            if version.since is None:
+                transitions = rule.transitions
+                counted_from = version.modified
+            else:
+                transitions = rule.old_transitions
+                counted_from = version.since
+
+            for transition in transitions:
+                if version.newer < transition.newer:
                     continue
-                from_ = version.modified if version.since is None else version.since
-                at = one.date
+                at = transition.date
                 if at is None:
-                    at = next_midnight(from_ + one.days * self.day, self.day)
-                if at <= now and CLASSES.index(one.storage_class) > rank:
-                    rank = CLASSES.index(one.storage_class)
-                    found = Due(at, rule, Action.CHANGE_CLASS, one.storage_class)
-        return found
+                    at = next_midnight(counted_from + transition.days * self.day, self.day)
+                if at <= now and CLASSES.index(transition.storage_class) > rank:
+                    rank = CLASSES.index(transition.storage_class)
+                    chosen = Due(at, rule, Action.CHANGE_CLASS, transition.storage_class)
+        return chosen
 
 
 def _expiring(version: Version) -> Action:
@@ -275,7 +284,10 @@ def read_rules(stored: bytes, day: int = DAY) -> Rules:
     ``day``: the setting ``lifecycle.day``.
     """
     rules = _cached.get((stored, day))
-    return rules or _remember(stored, day, xml.read(LifecycleConfiguration, stored.partition(b"\n")[2]))
+    if rules is not None:
+        return rules
+    document = stored.partition(b"\n")[2]
+    return _remember(stored, day, xml.read(LifecycleConfiguration, document))
 
 
 async def read_rules_in_turns(stored: bytes, day: int) -> Rules:
@@ -286,17 +298,18 @@ async def read_rules_in_turns(stored: bytes, day: int) -> Rules:
     rules = _cached.get((stored, day))
     if rules is not None:
         return rules
-    return _remember(stored, day, await xml.read_in_turns(LifecycleConfiguration, stored.partition(b"\n")[2]))
+    document = stored.partition(b"\n")[2]
+    return _remember(stored, day, await xml.read_in_turns(LifecycleConfiguration, document))
 
 
 def _remember(stored: bytes, day: int, configuration: LifecycleConfiguration) -> Rules:
-    enabled, disabled = (
-        [_rule(rule) for rule in configuration.rules if rule.status == status]
-        for status in ("Enabled", "Disabled")
-    )
+    enabled = [_rule(rule) for rule in configuration.rules if rule.status == "Enabled"]
+    disabled = [_rule(rule) for rule in configuration.rules if rule.status == "Disabled"]
     if len(_cached) >= MAX_CACHED:
-        _cached.pop(next(iter(_cached)), None)
-    rules = _cached[stored, day] = Rules(enabled, disabled, day=day)
+        oldest = next(iter(_cached))
+        _cached.pop(oldest, None)
+    rules = Rules(enabled, disabled, day=day)
+    _cached[stored, day] = rules
     return rules
 
 
@@ -306,22 +319,29 @@ def date(text: str) -> int | None:
         moment = datetime.fromisoformat(text.strip())
     except ValueError:
         return None
-    return round((moment if moment.tzinfo else moment.replace(tzinfo=UTC)).timestamp() * 1000)
+    if moment.tzinfo is None:
+        moment = moment.replace(tzinfo=UTC)
+    return round(moment.timestamp() * 1000)
 
 
 def _rule(rule: LifecycleRule) -> ParsedLifecycleRule:
     filtered = rule.filter or LifecycleRuleFilter(prefix=rule.prefix)
-    both = filtered.and_ or filtered
-    tags = filtered.and_.tags if filtered.and_ else (filtered.tag,) if filtered.tag else ()
+    conditions = filtered.and_ or filtered
+    if filtered.and_:
+        tags = filtered.and_.tags
+    elif filtered.tag:
+        tags = (filtered.tag,)
+    else:
+        tags = ()
     expiration = rule.expiration
     old = rule.noncurrent_version_expiration
     abort = rule.abort_incomplete_multipart_upload
     return ParsedLifecycleRule(
         id=rule.id or "",
-        prefix=both.prefix or "",
+        prefix=conditions.prefix or "",
         tags=frozenset((tag.key or "", tag.value or "") for tag in tags),
-        larger=both.object_size_greater_than,
-        smaller=both.object_size_less_than,
+        larger=conditions.object_size_greater_than,
+        smaller=conditions.object_size_less_than,
         days=expiration.days if expiration else None,
         date=date(expiration.date) if expiration and expiration.date else None,
         lone_markers=bool(expiration and expiration.expired_object_delete_marker),
@@ -329,13 +349,19 @@ def _rule(rule: LifecycleRule) -> ParsedLifecycleRule:
         newest=(old and old.newer_noncurrent_versions) or 0,
         abort_days=abort.days_after_initiation if abort else None,
         transitions=tuple(
-            Transition(one.storage_class or "", one.days or 0, date(one.date) if one.date else None)
-            for one in rule.transitions
+            Transition(
+                storage_class=element.storage_class or "",
+                days=element.days or 0,
+                date=date(element.date) if element.date else None,
+            )
+            for element in rule.transitions
         ),
         old_transitions=tuple(
             Transition(
-                one.storage_class or "", one.noncurrent_days or 0, newer=one.newer_noncurrent_versions or 0
+                storage_class=element.storage_class or "",
+                days=element.noncurrent_days or 0,
+                newer=element.newer_noncurrent_versions or 0,
             )
-            for one in rule.noncurrent_version_transitions
+            for element in rule.noncurrent_version_transitions
         ),
     )

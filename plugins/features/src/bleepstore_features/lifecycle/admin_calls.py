@@ -1,8 +1,7 @@
 """The admin calls of lifecycle rules, and of the setting ``keep_deleted``.
 
-The first show which objects the rules of a bucket will remove, and why others stay. They remove nothing.
-For the setting, the caller needs the same permissions of S3 as for versioning and a lifecycle rule, and no
-others.
+The calls for rules show which objects will be removed, and why others stay. They remove nothing.
+To change the setting, the caller needs only the S3 permissions to configure versioning and lifecycle rules.
 """
 
 from __future__ import annotations
@@ -49,19 +48,21 @@ async def list_due(call: Call) -> Json:
 
     ``disabled=1``: also apply disabled rules, to test a rule before it removes anything.
     """
-    bucket, days = await call.bucket(), call.number("days", 1, maximum=MAX_DAYS)
+    bucket = await call.bucket()
+    days = call.number("days", 1, maximum=MAX_DAYS)
     rules = await _rules(call, bucket)
     if call.number("disabled", 0, minimum=0, maximum=1):
         rules = Rules(rules.all + rules.disabled, day=rules.day)
     until = next_midnight(call.services.clock(), rules.day) + (days - 1) * rules.day
     expirations = list[Json]()
     checked = 0
-    last = ""
+    last_key = ""
     after = call.query.get("after", "")
     async for row, version in aged_versions(call.services.metadata, bucket, rules, after=after):
-        if checked >= PAGE and row.key != last:
-            return {"due": expirations, "looked_at": checked, "after": last}
-        checked, last = checked + 1, row.key
+        if checked >= PAGE and row.key != last_key:
+            return {"due": expirations, "looked_at": checked, "after": last_key}
+        checked += 1
+        last_key = row.key
         due = rules.due(version, until)
         if due is not None:
             expirations.append({"key": row.key, "version": row.version, "bytes": row.size, **_due(due)})
@@ -74,7 +75,8 @@ async def list_due(call: Call) -> Json:
 
 async def explain_object(call: Call) -> Json:
     """ExplainExpiration: the effect of each rule on each version of a key."""
-    bucket, key = await call.bucket(), stored_key(call.services.dialect, call.query.get("key", ""))
+    bucket = await call.bucket()
+    key = stored_key(call.services.dialect, call.query.get("key", ""))
     rules = await _rules(call, bucket)
     versions: list[Json] = []
     everything = Rules([ParsedLifecycleRule("")])
@@ -110,12 +112,15 @@ async def _lock(call: Call, bucket: BucketRecord, key: str, version: str | None)
         return None
     metadata = call.services.metadata
     now = call.services.clock()
-    record = (await metadata.object(bucket.name, key, version or "null"))[1]
+    _, record = await metadata.object(bucket.name, key, version or "null")
     lock = None if record is None else await metadata.lock(record)
-    if lock is None or not (lock.hold or (lock.until or 0) > now):
+    if lock is None:
         return None
-    until = lock.until if lock.until is not None and lock.until > now else None
-    return {"until": None if until is None else iso(until), "legal_hold": lock.hold is True}
+    if lock.until is not None and lock.until > now:
+        return {"until": iso(lock.until), "legal_hold": lock.hold is True}
+    if lock.hold:
+        return {"until": None, "legal_hold": lock.hold is True}
+    return None
 
 
 async def _rules(call: Call, bucket: BucketRecord) -> Rules:
@@ -165,7 +170,8 @@ def _filter(rule: ParsedLifecycleRule, version: Version) -> str:
 
 async def get_keep_deleted(call: Call) -> Json:
     """GetKeepDeleted: ``days`` is null if the setting is off, and ``versioning`` if it was never enabled."""
-    bucket, services = await call.bucket(), call.services
+    bucket = await call.bucket()
+    services = call.services
     versioning = await services.metadata.bucket_document(bucket.id, VERSIONING)
     return {
         "days": await kept_days(services, bucket.id),
@@ -175,7 +181,8 @@ async def get_keep_deleted(call: Call) -> Json:
 
 async def set_keep_deleted(call: Call) -> Json:
     """SetKeepDeleted: also enables versioning."""
-    bucket, days = await _changeable_bucket(call), call.content["days"]
+    bucket = await _changeable_bucket(call)
+    days = call.content["days"]
     refuse_session(call.identity, "configure lifecycle rules")
     if type(days) is not int or not 1 <= days <= MAX_DAYS:
         raise AdminError("InvalidArgument", f"days must be a whole number from 1 to {MAX_DAYS}.")
@@ -185,7 +192,7 @@ async def set_keep_deleted(call: Call) -> Json:
 
 
 async def delete_keep_deleted(call: Call) -> Json:
-    """DeleteKeepDeleted: turn the setting off. It is no error if it is off."""
+    """DeleteKeepDeleted: turn the setting off. It succeeds even if the setting is already off."""
     bucket = await _changeable_bucket(call)
     await keep_deleted(call.services, bucket.id, None)
     log.info("%s configured bucket %s not to keep deleted objects", call.caller, bucket.name)

@@ -62,35 +62,49 @@ def _invalid(message: str) -> S3Error:
 
 def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
     if (rule.filter is None) == (rule.prefix is None):
-        raise S3Error("MalformedXML")
+        raise S3Error("MalformedXML")  # a rule has either <Filter> or <Prefix>
     filtered = rule.filter or LifecycleRuleFilter(prefix=rule.prefix)
-    conditions = [value for value in vars(filtered).values() if value is not None]
-    if len(conditions) > 1:
+    elements = [value for value in vars(filtered).values() if value is not None]
+    if len(elements) > 1:
         raise S3Error("MalformedXML")  # several conditions must be inside <And>
     if filtered.and_ is not None and all(value in (None, ()) for value in vars(filtered.and_).values()):
         raise S3Error("MalformedXML")  # an empty <And> would match all objects
-    both = filtered.and_ or filtered
-    tags: tuple[Tag, ...] = filtered.and_.tags if filtered.and_ else (filtered.tag,) if filtered.tag else ()
-    if len((both.prefix or "").encode()) > MAX_PREFIX_BYTES:
+
+    conditions = filtered.and_ or filtered
+    if filtered.and_:
+        tags: tuple[Tag, ...] = filtered.and_.tags
+    elif filtered.tag:
+        tags = (filtered.tag,)
+    else:
+        tags = ()
+    prefix = conditions.prefix or ""
+    if len(prefix.encode()) > MAX_PREFIX_BYTES:
         raise S3Error("InvalidRequest", f"The maximum size of a prefix is {MAX_PREFIX_BYTES}.")
     if len({tag.key for tag in tags}) < len(tags):
         raise S3Error("InvalidRequest", "Duplicate Tag Keys are not allowed.")
-    larger = both.object_size_greater_than
-    smaller = both.object_size_less_than
-    if (larger or 0) < 0 or (smaller is not None and smaller <= max(larger or 0, 0)):
+
+    larger = conditions.object_size_greater_than
+    smaller = conditions.object_size_less_than
+    lower_bound = larger or 0
+    is_empty_range = smaller is not None and smaller <= lower_bound
+    if lower_bound < 0 or is_empty_range:
         raise S3Error(
             "InvalidRequest", "'ObjectSizeLessThan' has to be greater than 'ObjectSizeGreaterThan'."
         )
+
     # MinIO accepts the following actions with any filter. Tags and sizes match no marker and no upload,
     # except that a maximum size would match all uploads, because their size counts as 0.
-    if minio and (rule.abort_incomplete_multipart_upload is None or smaller is None):
+    aborts_uploads = rule.abort_incomplete_multipart_upload is not None
+    aborts_with_maximum_size = aborts_uploads and smaller is not None
+    if minio and not aborts_with_maximum_size:
         return
-    sized = larger is not None or smaller is not None
-    if rule.abort_incomplete_multipart_upload is not None and (tags or sized):
+
+    has_tags_or_size = bool(tags) or larger is not None or smaller is not None
+    if aborts_uploads and has_tags_or_size:
         what = "Tags" if tags else "Object Size"
         raise S3Error("InvalidRequest", f"AbortIncompleteMultipartUpload cannot be specified with {what}.")
-    expiration = rule.expiration
-    if expiration is not None and expiration.expired_object_delete_marker and (tags or sized):
+    removes_markers = rule.expiration is not None and rule.expiration.expired_object_delete_marker
+    if removes_markers and has_tags_or_size:
         raise S3Error("MalformedXML")
 
 
@@ -103,7 +117,9 @@ def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
     if expiration is not None:
         timed = [value for value in (expiration.days, expiration.date) if value is not None]
         markers = expiration.expired_object_delete_marker
-        if len(timed) + bool(markers) > 1 or (not timed and markers is None):
+        has_several = len(timed) + bool(markers) > 1
+        is_empty = not timed and markers is None
+        if has_several or is_empty:
             raise S3Error("MalformedXML")
         _check_days(expiration.days, "'Days' for Expiration action")
         _check_date(expiration.date)
@@ -125,7 +141,8 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
     changes = [(t.storage_class, t.days, t.date) for t in rule.transitions]
     changes += [(t.storage_class, t.noncurrent_days, None) for t in rule.noncurrent_version_transitions]
     for storage_class, days, moment in changes:
-        if (days is None) == (moment is None) or storage_class is None:
+        has_exactly_one_time = (days is None) != (moment is None)
+        if not has_exactly_one_time or storage_class is None:
             raise S3Error("MalformedXML")
         if storage_class not in TARGETS:
             code = "MalformedXML" if storage_class in ("", *CLASSES) else "NotImplemented"
@@ -152,11 +169,13 @@ def _check_order(rule: LifecycleRule) -> None:
     """
     transitions = rule.transitions
     expiration = rule.expiration
-    dated = {t.date is not None for t in transitions}
-    if len(dated) > 1:
+    uses_dates = any(t.date is not None for t in transitions)
+    uses_days = any(t.date is None for t in transitions)
+    if uses_dates and uses_days:
         raise _mixed("Transition", rule)
-    if expiration is not None and dated:
-        if (expiration.days if dated == {True} else expiration.date) is not None:
+    if expiration is not None and transitions:
+        time_in_other_unit = expiration.days if uses_dates else expiration.date
+        if time_in_other_unit is not None:
             raise _mixed("Expiration and Transition", rule)
         _check_later("Days", expiration.days, [t.days for t in transitions], rule)
         _check_later("Date", _moment(expiration.date), [_moment(t.date) for t in transitions], rule)
@@ -189,8 +208,8 @@ def _filter_name(rule: LifecycleRule) -> str:
     """The filter in the form of AWS's error messages."""
     if rule.filter is None:
         return f"prefix '{rule.prefix or ''}'"
-    both = rule.filter.and_ or rule.filter
-    return f"filter '(prefix={both.prefix or ''})'"
+    conditions = rule.filter.and_ or rule.filter
+    return f"filter '(prefix={conditions.prefix or ''})'"
 
 
 def _check_days(days: int | None, what: str) -> None:

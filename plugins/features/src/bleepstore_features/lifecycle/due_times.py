@@ -17,23 +17,28 @@ async def times_until_due(services: Services, bucket: BucketRecord) -> set[int]:
 
     They are whole days. So the steps of an ageing do not depend on the time of day.
     """
-    stored, day = await stored_rules(services.metadata, bucket.id), services.settings.lifecycle.day
+    stored = await stored_rules(services.metadata, bucket.id)
     if stored is None:
         return set()
-    now, rules = services.clock(), await stored.read_in_turns(day)
-    rules = Rules([_without_future_dates(rule, now) for rule in rules.all], day=day)
-    return {
-        0 if at <= now else at - now // day * day
-        async for _, version in aged_versions(services.metadata, bucket, rules)
-        for at in _due_times(rules, version)
-    }
+
+    day = services.settings.lifecycle.day
+    now = services.clock()
+    last_midnight = now // day * day
+    configured = await stored.read_in_turns(day)
+    rules = Rules([_without_future_dates(rule, now) for rule in configured.all], day=day)
+
+    times = set[int]()
+    async for _, version in aged_versions(services.metadata, bucket, rules):
+        for at in _due_times(rules, version):
+            times.add(0 if at <= now else at - last_midnight)
+    return times
 
 
 def _without_future_dates(rule: ParsedLifecycleRule, now: int) -> ParsedLifecycleRule:
     """The rule without actions at a future ``Date``, which ageing does not bring nearer."""
     return rule._replace(
         date=rule.date if (rule.date or 0) <= now else None,
-        transitions=tuple(one for one in rule.transitions if (one.date or 0) <= now),
+        transitions=tuple(transition for transition in rule.transitions if (transition.date or 0) <= now),
     )
 
 

@@ -35,11 +35,12 @@ def run(options: Namespace) -> int:
 
     def ask(server: BlockingClient) -> Json:
         totals: dict[tuple[str, str], Json] = {}
-        looked = 0
+        checked = 0
         after = None
         while True:
             page = server.call("GET", *path, days=options.days, after=after, disabled=int(options.disabled))
-            looked, after = looked + page["looked_at"], page["after"]
+            checked += page["looked_at"]
+            after = page["after"]
             for action in page["due"]:
                 total = totals.setdefault(
                     (action["rule"], action["action"]),
@@ -50,7 +51,7 @@ def run(options: Namespace) -> int:
                 if len(total["first"]) < SHOWN:
                     total["first"].append(action["key"])
             if after is None:
-                return {"due": [*totals.values()], "looked_at": looked}
+                return {"due": [*totals.values()], "looked_at": checked}
 
     return answer(options, ask, _show)
 
@@ -81,7 +82,11 @@ def _explain(reply: Json) -> Iterator[Shown]:
         yield f"{kind} {version['version'] or 'null'} of {format_time(version['modified'])}: {fate}"
         rules = [(f"  {rule['rule']}", rule["says"]) for rule in version["rules"]]
         if version["lock"] is not None:
-            until = version["lock"]["until"]
-            ends = (until and format_time(until), version["lock"]["legal_hold"] and "its legal hold ends")
-            rules.append(("  object lock", f"keeps the version until {' and '.join(filter(None, ends))}"))
+            lock = version["lock"]
+            ends = []
+            if lock["until"]:
+                ends.append(format_time(lock["until"]))
+            if lock["legal_hold"]:
+                ends.append("its legal hold ends")
+            rules.append(("  object lock", f"keeps the version until {' and '.join(ends)}"))
         yield facts(rules)
