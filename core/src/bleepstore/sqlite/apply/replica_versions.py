@@ -80,7 +80,7 @@ def put_marker(transaction: Transaction, command: c.DeleteObject, replica: Repli
 def _finish(
     transaction: Transaction, write: Write, replica: Replica, seq: int, properties: ObjectProperties | None
 ) -> None:
-    """Date the version below an imported one, and queue the imported one."""
+    """Correct when the next older version became noncurrent, and queue an imported version."""
     if replica.follows is not None:
         values = write.bucket, write.key.encode(), seq, replica.modified, replica.follows
         row_checksums.check_where(transaction.connection, "history", _NEXT_OLDER, values[:3])
@@ -97,22 +97,24 @@ def _register(
     bucket = write.bucket
     key = write.key.encode()
     transaction.track(bucket)
-    lower = _seq_below_newer(transaction, bucket, key, replica)
-    row = row._replace(seq=lower or row.seq, version=replica.version, modified=replica.modified)
+    lower_seq = _seq_below_newer(transaction, bucket, key, replica)
+    is_latest = lower_seq is None
+    row = row._replace(seq=lower_seq or row.seq, version=replica.version, modified=replica.modified)
+    stored_id = IMPORTED_VERSION + replica.version if replica.imported else replica.version
     transaction.connection.execute(
         "INSERT INTO replicas (bucket_id, key, version, seq) VALUES (?, ?, ?, ?)",
-        (bucket, key, IMPORTED_VERSION + replica.version if replica.imported else replica.version, row.seq),
+        (bucket, key, stored_id, row.seq),
     )
-    return row, lower is None
+    return row, is_latest
 
 
 def _seq_below_newer(transaction: Transaction, bucket: int, key: bytes, replica: Replica) -> int | None:
-    """An unused ``seq`` below all newer versions; ``None`` if there are none.
+    """An unused ``seq`` below all newer versions, or ``None`` if no version is newer.
 
     If the gap at the right place is full, the next lower gap is used. Raises Refused BUCKET_STATE if all are
     full: as the latest version, the replica would hide a newer write.
     """
-    above: int | None = None
+    above: int | None = None  # the seq of the previous row
     is_newer = True
     row_checksums.check(transaction.connection, "current", bucket, key)
     row_checksums.check_where(transaction.connection, "history", row_checksums.NEWEST, (bucket, key))
@@ -123,13 +125,19 @@ def _seq_below_newer(transaction: Transaction, bucket: int, key: bytes, replica:
                 transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or seq + 1)
             )
             is_newer = is_newer and (modified, version) > (replica.modified, replica.version)
-            if not is_newer and (above is None or above - seq > 1):
-                return None if above is None else _between(seq, above)
+            if not is_newer:
+                if above is None:
+                    return None
+                has_gap = above - seq > 1
+                if has_gap:
+                    return _between(seq, above)
             above = seq
     row_checksums.check_where(transaction.connection, "history", _NEXT_OLDER, (bucket, key, above or 0))
+    if above is None:  # the key has no versions
+        return None
     if above == 1:
         raise Refused(Reason.BUCKET_STATE, NO_ROOM)
-    return None if above is None else _between(max(above - GAP, 0), above)
+    return _between(max(above - GAP, 0), above)
 
 
 def _between(below: int, above: int) -> int:

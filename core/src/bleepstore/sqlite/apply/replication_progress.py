@@ -33,10 +33,11 @@ def configure(transaction: Transaction, bucket: int) -> None:
     rules = transaction.facts(bucket).rules
     check(db, "replication_targets", bucket)
     db.execute("UPDATE replication_targets SET enabled = 0 WHERE bucket_id = ?", (bucket,))
+    targets = () if rules is None else rules.by_target
     db.executemany(
         "INSERT INTO replication_targets (bucket_id, target, enabled, walked) VALUES (?, ?, 1, x'') "
         "ON CONFLICT (bucket_id, target) DO UPDATE SET enabled = 1, walked = x''",
-        [(bucket, target) for target in (() if rules is None else rules.by_target)],
+        [(bucket, target) for target in targets],
     )
 
 
@@ -86,7 +87,11 @@ def _queue_existing(
     update = f"UPDATE replication_queue SET rule = ?, changed = ? WHERE {_ENTRY}"
     queued = db.execute(update, (rule.id, transaction.seq, *place)).rowcount
     copy = db.execute(f"SELECT version FROM replication_ledger WHERE {_ENTRY}", place).fetchone()
-    if (rule.existing and not queued) if copy is None else (again and copy[0] is not None):
+
+    needs_first_copy = copy is None and rule.existing and not queued
+    # A ledger entry without a version id stands for a lifecycle rule's delete marker, which is never copied.
+    has_lost_copy = copy is not None and again and copy[0] is not None
+    if needs_first_copy or has_lost_copy:
         replication_queue.add(transaction, command.bucket, version, rule, DATA, command.at)
 
 
@@ -130,24 +135,25 @@ def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
         db.execute(
             "INSERT OR REPLACE INTO replication_ledger VALUES (?, ?, ?, ?, ?, ?)", (*place, *command.copy)
         )
-        work, tried = work & ~DATA, False
+        work &= ~DATA
+        tried = False
         if not command.keeps_order:
             _queue_newest_again(transaction, command)
-    if is_current:
+    if is_current:  # otherwise the entry changed during the attempt, and its work must be repeated
         work &= ~command.done
     if not work:
         db.execute(f"DELETE FROM replication_queue WHERE {_ENTRY}", place)
         return
-    db.execute(
-        f"UPDATE replication_queue SET work = ?, tried = ? WHERE {_ENTRY}",
-        (work, tried if command.tried is None else command.tried, *place),
-    )
+    if command.tried is not None:
+        tried = command.tried
+    db.execute(f"UPDATE replication_queue SET work = ?, tried = ? WHERE {_ENTRY}", (work, tried, *place))
     if command.state is not None:
         db.execute(
             f"UPDATE replication_queue SET state = ?, error = ?, error_at = ? WHERE {_ENTRY}",
             (command.state if is_current else PENDING, command.error, command.at, *place),
         )
-        if error is None:
+        is_first_failure = error is None
+        if is_first_failure:
             _failure_event(transaction, command, place)
 
 

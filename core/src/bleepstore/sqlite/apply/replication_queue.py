@@ -73,9 +73,8 @@ def add(
     place = bucket, version.key.encode(), version.seq, rule.target
     if work & DATA and not version.is_replica and transaction.facts(bucket).annotated:
         first = "bucket_id = ?1 AND key = ?2 AND seq = ?3 LIMIT 1"
-        work |= (
-            ANNOTATIONS if checked_rows(transaction.connection, "1", "annotations", first, place[:3]) else 0
-        )
+        if checked_rows(transaction.connection, "1", "annotations", first, place[:3]):
+            work |= ANNOTATIONS
     transaction.connection.execute(_ADD, (*place, rule.id, work, version.modified, at, transaction.seq))
 
 
@@ -113,9 +112,11 @@ def version_changed(transaction: Transaction, write: Write, version: Version, wo
         rule = rules.for_change(target, write.key, version.properties)
         if rule is None:
             continue
-        if rule.modifications if version.is_replica else target in known:
+        sends_change = rule.modifications if version.is_replica else target in known
+        if sends_change:
             add(transaction, bucket, version, rule, work, write.at)
         elif work == TAGS and not version.is_replica:
+            # The target has no copy. It gets the whole version if the new tags match a rule's filter.
             rule = rules.for_target(target, write.key, version.properties)
             if rule is not None and rule.tags:
                 dated = find(transaction, bucket, write.key, version.seq) or version
