@@ -104,14 +104,19 @@ def rule_of(rule: shapes.ReplicationRule) -> ParsedReplicationRule:
     destination = rule.destination or shapes.Destination()
     criteria = rule.source_selection_criteria or shapes.SourceSelectionCriteria()
     conditions = rule.filter or shapes.ReplicationRuleFilter(prefix=rule.prefix)
-    several = conditions.and_
+    combined = conditions.and_
     encryption = destination.encryption_configuration
-    tags = several.tags if several is not None else filter(None, (conditions.tag,))
+    if combined is not None:
+        tags = combined.tags
+    elif conditions.tag:
+        tags = (conditions.tag,)
+    else:
+        tags = ()
     return ParsedReplicationRule(
         id=rule.id or "",
         target=target_name(destination.bucket or ""),
         priority=rule.priority or 0,
-        prefix=(several or conditions).prefix or "",
+        prefix=(combined or conditions).prefix or "",
         tags=frozenset((tag.key or "", tag.value or "") for tag in tags),
         markers=_is_enabled(rule.delete_marker_replication, default=rule.filter is None),
         existing=_is_enabled(rule.existing_object_replication, default=True),

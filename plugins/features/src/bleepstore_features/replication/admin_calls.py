@@ -1,4 +1,4 @@
-"""The admin calls of replication. Administrators see the rules of all buckets, and owners those of theirs."""
+"""The admin calls of replication. Administrators see the rules of all buckets, and owners only their own."""
 
 from __future__ import annotations
 
@@ -42,7 +42,8 @@ async def list_rules(call: Call) -> Json:
 
 async def get_status(call: Call) -> Json:
     """GetReplicationStatus: the rules of one bucket. Only administrators get the whole text of errors."""
-    bucket, sees_all = await call.bucket(), await is_administrator(call)
+    bucket = await call.bucket()
+    sees_all = await is_administrator(call)
     rules = []
     for status in await _statuses(call, bucket):
         error = status.error
@@ -57,7 +58,8 @@ async def list_targets(call: Call) -> Json:
     """ListReplicationTargets: only the names of the targets that the bucket may use, not their addresses."""
     from bleepstore_features.replication.destination import is_source  # any admin call imports this module
 
-    bucket, targets = await call.bucket(), replication_settings(call.services.settings).targets
+    bucket = await call.bucket()
+    targets = replication_settings(call.services.settings).targets
     usable = [name for name, target in targets.items() if is_source(call.services, bucket, name, target)]
     return {"targets": sorted(usable)}
 

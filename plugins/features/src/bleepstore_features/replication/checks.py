@@ -102,8 +102,12 @@ async def _authorize(x: Exchange, rules: Sequence[ParsedReplicationRule]) -> Non
             source, rule.prefix, reads, ("s3:GetObjectVersionForReplication", "s3:ListObjectAnnotations")
         )
         await author.require_listing(source, rule.prefix, versions=True, needs_allow=False)
-        destination = None if rule.target in targets else await x.services.metadata.bucket(rule.target)
-        if destination is not None:
+
+        is_remote = rule.target in targets
+        if is_remote:
+            continue
+        destination = await x.services.metadata.bucket(rule.target)
+        if destination is not None:  # `_check_targets` refuses a missing bucket
             await _authorize_writes(author, rule, destination, is_own=destination.owner == source.owner)
 
 
@@ -124,7 +128,9 @@ async def _authorize_writes(
         changes += with_versions("s3:PutObjectAcl")
     if OBJECT_LOCK in destination.documents:
         changes += _LOCK_CHANGES
-    await author.require_objects(destination, rule.prefix, needed if is_own else (), [*needed, *changes])
+    must_be_allowed = needed if is_own else ()
+    must_not_be_denied = [*needed, *changes]
+    await author.require_objects(destination, rule.prefix, must_be_allowed, must_not_be_denied)
 
 
 async def _check_targets(x: Exchange, names: Collection[str]) -> None:
@@ -192,12 +198,13 @@ def _check_rule(rule: shapes.ReplicationRule, services: Services | None) -> None
         raise S3Error("InvalidArgument", f"ID length should not exceed allowed limit of {MAX_ID_LENGTH}")
     criteria = rule.source_selection_criteria or shapes.SourceSelectionCriteria()
     for switch in (rule, rule.existing_object_replication, criteria.replica_modifications):
-        _is_enabled(switch)
+        _is_enabled(switch)  # raises if the status is invalid
     if rule.filter is None:
         _check_without_filter(rule, criteria)
     else:
         _check_filter(rule, rule.filter)
-    if prefix := rule_of(rule).prefix:
+    prefix = rule_of(rule).prefix
+    if prefix:
         check_key(prefix)
     assert rule.destination is not None
     _check_destination(rule.destination, services, kms=_is_enabled(criteria.sse_kms_encrypted_objects))
@@ -208,19 +215,21 @@ def _check_without_filter(rule: shapes.ReplicationRule, criteria: shapes.SourceS
 
     Delete markers are copied unless the rule disables that.
     """
-    _is_enabled(rule.delete_marker_replication)
+    _is_enabled(rule.delete_marker_replication)  # raises if the status is invalid
     if criteria.replica_modifications is not None:
         raise _invalid("ReplicaModifications cannot be used in a rule without a Filter.")
 
 
 def _check_filter(rule: shapes.ReplicationRule, conditions: shapes.ReplicationRuleFilter) -> None:
-    if conditions.not_ is not None or (conditions.and_ is not None and conditions.and_.not_ is not None):
+    has_nested_not = conditions.and_ is not None and conditions.and_.not_ is not None
+    if conditions.not_ is not None or has_nested_not:
         message = (
             "The Not element is not implemented in replication rule filters. Specify the objects to copy "
             "instead."
         )
         raise S3Error("NotImplemented", message)
-    if rule.prefix is not None or sum(value is not None for value in vars(conditions).values()) > 1:
+    elements = [value for value in vars(conditions).values() if value is not None]
+    if rule.prefix is not None or len(elements) > 1:
         raise S3Error("MalformedXML")  # several conditions must be inside <And>
     for name, value in (
         ("DeleteMarkerReplication", rule.delete_marker_replication),

@@ -61,7 +61,8 @@ class Destination:
         """Check that the bucket exists and has versioning, and find out which server has it. Only reads."""
         reply = await _probe(self.client, self.bucket, self._headers)
         server = re.fullmatch(r"(\w{1,64}) ([1-9][0-9]{0,14})", reply.get(SERVER, ""))
-        self.start, self.day = (server[1], int(server[2])) if server else ("", DAY)
+        self.start = server[1] if server else ""
+        self.day = int(server[2]) if server else DAY
         self.identify(_identity(reply))
 
     def identify(self, identity: str) -> None:
@@ -93,7 +94,8 @@ class Destination:
         length: int | None = None,
     ) -> Mapping[str, str]:
         """Send a request about an object. Returns the headers of the reply."""
-        path, headers = f"/{self.bucket}/{key}", {**self._headers, **(headers or {})}
+        path = f"/{self.bucket}/{key}"
+        headers = {**self._headers, **(headers or {})}
         reply = await self.client.request(method, path, query, headers, body, length=length)
         await reply.read()
         return reply.headers
@@ -112,7 +114,8 @@ class Destination:
         body: bytes = b"",
     ) -> tuple[Element, Mapping[str, str]]:
         """Send a request about an object whose body or reply is XML. Returns the reply and its headers."""
-        path, headers = f"/{self.bucket}/{key}", {**self._headers, **(headers or {})}
+        path = f"/{self.bucket}/{key}"
+        headers = {**self._headers, **(headers or {})}
         return await self.client.document_and_headers(method, path, query, body, headers)
 
     async def aclose(self) -> None:
@@ -144,12 +147,16 @@ async def open_destination(services: Services, source: BucketRecord, name: str) 
     if services.is_trial:
         raise unusable("This store is a test restore (restore --trial), which replicates nothing.")
     own = identity(services.metadata.store_id, source.id)
-    if (remote := remote_target(services, name)) is not None:
+
+    remote = remote_target(services, name)
+    if remote is not None:
         target = replication_settings(services.settings).targets[name]
         _check_source(services, source, name, target)
         client = remote.client()
         return Destination(client, target.bucket or name, source=own, keep_encryption=target.keep_encryption)
-    bucket, caller = await services.metadata.bucket(name), ServiceCaller(source.name, source.owner)
+
+    bucket = await services.metadata.bucket(name)
+    caller = ServiceCaller(source.name, source.owner)
     if bucket is None or not await may_accept_replicas(services, caller, bucket):
         raise unusable(
             f"Destination bucket must exist: {name} is neither in this server's replication.targets nor a "

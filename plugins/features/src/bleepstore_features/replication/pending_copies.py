@@ -30,4 +30,5 @@ async def wait_for_copies(services: Services, bucket: BucketRecord) -> None:
 async def _is_copying(reads: ReplicationReads, bucket: int) -> bool:
     targets = await reads.targets(bucket)
     pending = {backlog.target for backlog in await reads.backlogs(bucket) if backlog.pending}
-    return any(one.state == WORKING and (one.walked is not None or one.target in pending) for one in targets)
+    working = [target for target in targets if target.state == WORKING]
+    return any(target.walked is not None or target.target in pending for target in working)

@@ -97,7 +97,8 @@ class ReplicationPlugin(_SettingsAndCleanup, Feature):
         return (ProblemCheck(name=self.name, run=self._problems),)
 
     async def _problems(self, services: Services) -> Sequence[Problem]:
-        if (reads := services.metadata.replication) is None or not services.metadata.runs_store_tasks:
+        reads = services.metadata.replication
+        if reads is None or not services.metadata.runs_store_tasks:
             return ()
         if not await _has_targets(services):
             await self.end_failures(services)

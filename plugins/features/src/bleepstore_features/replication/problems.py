@@ -20,7 +20,10 @@ async def replication_problems(services: Services, reads: ReplicationReads) -> S
     """The problems that are shown at once. Targets that do not work are reported to :class:`FailingWork`."""
     metadata = services.metadata
     configured = replication_settings(services.settings).targets
-    orphaned, failed, filling = (list[tuple[str, str]]() for _ in range(3))
+    # Each entry begins with the owner of the bucket.
+    orphaned = list[tuple[str, str]]()
+    failed = list[tuple[str, str]]()
+    filling = list[tuple[str, str]]()
     failing = list[tuple[str, TargetState]]()
     async for target in in_turns(await reads.targets()):
         bucket = await metadata.bucket(target.bucket_name)
@@ -29,13 +32,16 @@ async def replication_problems(services: Services, reads: ReplicationReads) -> S
         if target.target not in configured and await metadata.bucket(target.target) is None:
             orphaned.append((bucket.owner, _name(target)))
             continue
-        if refill := await read_refill(services, target):
-            error = refill.error and f", which cannot be compared: {refill.error}"
+        refill = await read_refill(services, target)
+        if refill is not None:
+            error = f", which cannot be compared: {refill.error}" if refill.error else ""
             filling.append((bucket.owner, _name(target) + error))
         if target.state != WORKING:
             failing.append((bucket.owner, target))
-        if target.has_work and target.state != REFUSING and (case := await _failed_version(reads, target)):
-            failed.append((bucket.owner, case))
+        if target.has_work and target.state != REFUSING:
+            case = await _failed_version(reads, target)
+            if case:
+                failed.append((bucket.owner, case))
     await FailingWork.of(services).set_all(TARGET_FAILING, _failing_targets(services, failing))
     return [
         *by_account(services, orphaned, _without_target),
@@ -104,7 +110,8 @@ def _failing_targets(services: Services, failing: Sequence[tuple[str, TargetStat
     for owner, target in failing:
         case = f"{_name(target)} is {target.state}: {target.error}"
         if target.target in configured:
-            remote.setdefault(subject := target.target, []).append(case)
+            subject = target.target
+            remote.setdefault(subject, []).append(case)
         else:
             local.append((owner, case))
             subject = f"{account_name(services, owner)}/*"

@@ -63,12 +63,14 @@ class TargetExpiry:
 
     async def absence(self, key: str, seq: int) -> Absence:
         if not self._is_read:
-            self._rules, self._is_read = await self._read_rules(), True
+            self._rules = await self._read_rules()
+            self._is_read = True
         if self._rules is not None and not any(rule.expires for rule in self._rules.all):
             return Absence.LOST
         if self._expired is None or self._expired[0] != key:
             self._expired = key, await self._last_expired(key)
-        if seq > self._expired[1]:
+        _, last_expired_seq = self._expired
+        if seq > last_expired_seq:
             return Absence.LOST
         return Absence.UNKNOWN if self._rules is None else Absence.EXPIRED
 
@@ -109,11 +111,17 @@ class TargetExpiry:
         if self._rules is None:
             return version.modified + self._copies.destination.day
         expiration = self._rules.expiration(version)
+        expires_at = None if expiration is None else expiration.at
         if version.marker and successor is None:
-            return expiration and expiration.at
-        ends = [at for at in (successor, expiration and expiration.at) if at is not None]
-        removal = ends and self._rules.expiration(version._replace(since=min(ends), newer=newer))
-        return removal.at if removal else None
+            return expires_at
+
+        # A version becomes noncurrent when it is replaced or expires. A rule can delete it only afterwards.
+        ends = [at for at in (successor, expires_at) if at is not None]
+        if not ends:
+            return None
+        noncurrent = version._replace(since=min(ends), newer=newer)
+        removal = self._rules.expiration(noncurrent)
+        return None if removal is None else removal.at
 
     async def _versions(self, key: str) -> Sequence[tuple[VersionEntry, bytes | None]]:
         """The versions of a key with their tags, the oldest first."""
@@ -130,9 +138,8 @@ class TargetExpiry:
             standings = await copies.reads.standings(target.bucket, target.target, places)
             for entry in entries:
                 standing = standings.get((key, entry.seq))
-                versions.append(
-                    (entry, standing.properties.tags if standing and standing.properties else None)
-                )
+                tags = standing.properties.tags if standing and standing.properties else None
+                versions.append((entry, tags))
             if not page.truncated or len(entries) < len(page.entries):
                 return versions[::-1]
             after = key, place_id(entries[-1].seq)
@@ -158,7 +165,7 @@ class Comparison:
             cursor = replace(self._cursor)
             results = Results()
             has_more = await Merge(request, rules, copies, cursor, results).run()
-            lost = [one for one in results.findings if await self._is_lost(copies, expiry, one)]
+            lost = [finding for finding in results.findings if await self._is_lost(copies, expiry, finding)]
             self._queued += await queue_again(copies.services, copies.target, lost)
             self._cursor = cursor
         text = "queued %d lost versions of %s for the replication target %s; %d others have expired there"
@@ -178,7 +185,9 @@ class Comparison:
 async def is_sent(reads: ReplicationReads, target: TargetState, since: int) -> bool:
     """Whether no version from before ``since`` waits. Failed versions are a problem of their own."""
     place = target.bucket, target.target
-    if any(state.walked is not None for state in await reads.targets(place[0]) if state.target == place[1]):
+    states = await reads.targets(target.bucket)
+    is_walking = any(state.walked is not None for state in states if state.target == target.target)
+    if is_walking:
         return False
     keys = await reads.queued_keys(*place, PENDING, after="", limit=PAGE)
     async for key in in_turns(keys):

@@ -27,11 +27,15 @@ class Refill(NamedTuple):
 
 
 async def read_refill(services: Services, target: TargetState) -> Refill | None:
-    bucket, name = await services.metadata.bucket(target.bucket_name), PREFIX + target.target
+    bucket = await services.metadata.bucket(target.bucket_name)
+    name = PREFIX + target.target
     if bucket is None or name not in bucket.documents:
         return None
     document = await services.metadata.bucket_document(target.bucket, name)
-    return None if document is None else Refill._make(map(json.loads(document).get, Refill._fields))
+    if document is None:
+        return None
+    stored = json.loads(document)
+    return Refill._make(stored.get(field) for field in Refill._fields)
 
 
 async def write_refill(services: Services, target: TargetState, refill: Refill | None) -> None:
@@ -41,6 +45,6 @@ async def write_refill(services: Services, target: TargetState, refill: Refill |
             **services.stamp(),
             bucket=target.bucket,
             name=PREFIX + target.target,
-            body=refill and json.dumps(refill._asdict()).encode(),
+            body=None if refill is None else json.dumps(refill._asdict()).encode(),
         )
     )

@@ -1,4 +1,4 @@
-"""What all buckets share that replicate to one target on another server: keys, client, probe and backoff.
+"""The keys, client, probe and backoff of a target on another server. All its source buckets share them.
 
 So the connections to a target, and the requests that it gets during an outage, do not grow with the number
 of rules.

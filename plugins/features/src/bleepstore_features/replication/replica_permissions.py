@@ -31,13 +31,15 @@ async def may_accept_replicas(services: Services, caller: ServiceCaller, destina
         return True
     access = service_access(services, caller, destination, _REPLICATE)
     access.key_prefix = ""
-    return any(
-        statement.allow
-        and statement.names(access)
-        and statement.actions.has(_REPLICATE.lower())
-        and all(condition.holds(access, if_unknown=True) for condition in statement.conditions)
-        for statement in (await DestinationPolicies(services).policy(access)).statements
-    )
+    policy = await DestinationPolicies(services).policy(access)
+    for statement in policy.statements:
+        allows_caller = statement.allow and statement.names(access)
+        if not allows_caller or not statement.actions.has(_REPLICATE.lower()):
+            continue
+        # Unknown values pass here. `_ReplicaAuthorizer` decides about each replica when it is written.
+        if all(condition.holds(access, if_unknown=True) for condition in statement.conditions):
+            return True
+    return False
 
 
 def as_service(services: Services, caller: ServiceCaller) -> Services:

@@ -1,4 +1,4 @@
-"""Notices targets that have lost their copies, also while nothing is sent, and has them filled.
+"""Notices targets that have lost their copies, even while nothing is sent, and starts their refill.
 
 =================================  =====================================  ================================
 target                             sign                                   remedy
@@ -108,26 +108,27 @@ class ReplicaWatch:
         configured = replication_settings(services.settings).targets
         async for target in in_turns(targets):
             with suppress(MetadataDamaged):
-                bucket = None if target.target in configured else await metadata.bucket(target.target)
+                is_local = target.target not in configured
+                bucket = await metadata.bucket(target.target) if is_local else None
                 if bucket and target.identity not in ("", identity(metadata.store_id, bucket.id)):
                     self._suspect(target)
-                refill = await read_refill(services, target)
-                # A new record can be a moment ahead of its walk.
-                if (
-                    refill is None
-                    or refill.needs_comparison
-                    or services.clock() - refill.since < 1000 * self._interval
-                ):
-                    continue
-                if await is_sent(self._reads, target, refill.since) and refill == await read_refill(
-                    services, target
-                ):
-                    await write_refill(services, target, None)
-                    log.info(
-                        "replication target %s has all versions of %s again",
-                        target.target,
-                        target.bucket_name,
-                    )
+                await self._end_refill_if_sent(target)
+
+    async def _end_refill_if_sent(self, target: TargetState) -> None:
+        services = self._services
+        refill = await read_refill(services, target)
+        if refill is None or refill.needs_comparison:
+            return
+        # A new record can be a moment ahead of its walk.
+        is_new = services.clock() - refill.since < 1000 * self._interval
+        if is_new or not await is_sent(self._reads, target, refill.since):
+            return
+
+        # Another loss may have been recorded while the queue was read. Its record must stay.
+        is_unchanged = refill == await read_refill(services, target)
+        if is_unchanged:
+            await write_refill(services, target, None)
+            log.info("replication target %s has all versions of %s again", target.target, target.bucket_name)
 
     def _suspect(self, target: TargetState) -> None:
         if target.state == WORKING:  # otherwise its sender is probing it already
@@ -173,7 +174,10 @@ class ReplicaWatch:
             for bucket, copies in settled:
                 ACCOUNT.set(bucket.owner)
                 document = await self._services.metadata.bucket_document(bucket.id, REPLICATION)
-                if document is not None and copies.target.target in (rules := read_rules(document)).by_target:
+                if document is None:
+                    continue
+                rules = read_rules(document)
+                if copies.target.target in rules.by_target:
                     await step(bucket, rules, copies)
 
     async def _probe(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
@@ -193,24 +197,29 @@ class ReplicaWatch:
             witnesses.clear()
             place = (target.bucket, target.target)
             now = monotonic()
-            self._losses[place] = [*(at for at in self._losses[place] if now - at < FILL_PERIOD), now]
+            recent_losses = [at for at in self._losses[place] if now - at < FILL_PERIOD]
+            self._losses[place] = [*recent_losses, now]
             self._comparisons.pop(place, None)
         await asyncio.sleep(PROBE_DELAY)
 
     async def _compare(self, bucket: BucketRecord, rules: Rules, copies: CopyCheck) -> None:
         services = self._services
         target = copies.target
-        place, refill = (target.bucket, target.target), await read_refill(services, target)
+        place = (target.bucket, target.target)
+        refill = await read_refill(services, target)
         if refill is None or not refill.needs_comparison:
             return
         losses = self._losses[place]
-        if losses and monotonic() < losses[-1] + FILL_DELAYS[min(len(losses), len(FILL_DELAYS)) - 1]:
-            return
+        if losses:
+            delay = FILL_DELAYS[min(len(losses), len(FILL_DELAYS)) - 1]
+            if monotonic() < losses[-1] + delay:
+                return
         comparison = self._comparisons.setdefault(place, Comparison(target, services.clock()))
         try:
             await comparison.run(bucket, rules, copies)
         except ClientError as error:
-            if (text := failures.message(error)) != refill.error:
+            text = failures.message(error)
+            if text != refill.error:
                 await write_refill(services, target, refill._replace(error=text))
         else:
             await write_refill(services, target, Refill(refill.since, needs_comparison=False))
@@ -228,10 +237,10 @@ async def _lost_witness(witnesses: Witnesses, rules: Rules, copies: CopyCheck) -
         present += [witness for witness in due if witness not in missing]
         if missing and not await _has_run_since(copies.destination, witnesses.start):
             for witness in missing:
-                if (
-                    await _is_needed(witness, rules, copies)
-                    and await expiry.absence(*witness[:2]) is not Absence.EXPIRED
-                ):
+                if not await _is_needed(witness, rules, copies):
+                    continue
+                absence = await expiry.absence(witness.key, witness.seq)
+                if absence is not Absence.EXPIRED:
                     return witness
         due = await witnesses.older(due[-1].seq) if due[-1] in missing else ()
     # The last ones, because after a start it is not known which entry of the ledger was sent last.
@@ -253,12 +262,12 @@ async def _is_needed(witness: LedgerEntry, rules: Rules, copies: CopyCheck) -> b
     """Whether the source has the version, a rule covers it, and it is not being sent again."""
     target = copies.target
     place = (witness.key, witness.seq)
-    standing = (await copies.reads.standings(target.bucket, target.target, [place])).get(place)
-    if (
-        standing is None
-        or standing.work & DATA
-        or not standing.copy
-        or standing.copy.version != witness.version
-    ):
+    standings = await copies.reads.standings(target.bucket, target.target, [place])
+    standing = standings.get(place)
+    if standing is None:
+        return False
+    is_queued = standing.work & DATA
+    is_recorded_copy = standing.copy is not None and standing.copy.version == witness.version
+    if is_queued or not is_recorded_copy:
         return False
     return rules.for_target(target.target, witness.key, standing.properties) is not None

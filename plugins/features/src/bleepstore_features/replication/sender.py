@@ -233,10 +233,15 @@ class Sender:
         if not keys and self._after[state]:
             self._after[state] = ""
             return await self._try_one(state)
+        if not keys:
+            return False
+
         # A random key, because the keys that a target refuses are often neighbours.
-        if keys and (task := await self._begin(random.choice(keys), state, is_retry=True)):  # noqa: S311
+        key = random.choice(keys)  # noqa: S311 - it needs no secrecy
+        task = await self._begin(key, state, is_retry=True)
+        if task is not None:
             await asyncio.wait([task])
-        return bool(keys)
+        return True
 
     async def _begin_page(self, state: str) -> bool:
         """Begin the next keys. Returns whether more can follow at once."""

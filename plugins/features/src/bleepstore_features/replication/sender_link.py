@@ -51,7 +51,8 @@ class TargetLink:
         ``is_retry``: a refused write is repeated. Another server then gets no probe in addition.
         """
         async with self._connecting:
-            destination, self._destination = self._destination, None
+            destination = self._destination
+            self._destination = None  # the link stays disconnected if the probe fails
             remote = self.remote
             if remote is None:
                 if destination is None or monotonic() >= self._probe_at:
@@ -121,10 +122,12 @@ class TargetLink:
     async def record(self, state: str, error: Exception | None = None) -> None:
         """Store the state of the target, and log a change."""
         text = "" if error is None else failures.message(error)
-        if error is not None and (state, text) == (self.state, self._error) and monotonic() < self._record_at:
+        is_same_error = error is not None and state == self.state and text == self._error
+        if is_same_error and monotonic() < self._record_at:
             return
         is_shared = error is not None and self.shared_delay(error) is not None
-        previous, self.state = self.state, state  # at once, because several keys report the same change
+        previous = self.state
+        self.state = state  # before the await, because several keys report the same change
         try:
             await self._apply(state, error=text)
         except BaseException:

@@ -75,11 +75,12 @@ class Pacing:
             if self.may_retry:
                 self._retry_at = monotonic() + self._retry_interval
             # A version that is denied at each retry says nothing about other versions.
-            self._failures += failures.is_denial(error) and queued.state == PENDING
-        is_general = failures.is_temporary(error) or failures.is_denial(error)
-        if failures.concerns_target(error) or (
-            is_general and (state == REFUSING or self._failures >= MAX_FAILURES)
-        ):
+            if failures.is_denial(error) and queued.state == PENDING:
+                self._failures += 1
+
+        may_be_general = failures.is_temporary(error) or failures.is_denial(error)
+        keeps_failing = state == REFUSING or self._failures >= MAX_FAILURES
+        if failures.concerns_target(error) or (may_be_general and keeps_failing):
             self.halt = self.halt or error
 
     def next_delay(self, state: str) -> float:

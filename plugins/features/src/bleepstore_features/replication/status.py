@@ -98,7 +98,8 @@ def _status(
     pending = sum(backlog.pending for backlog in backlogs)
     failed = sum(backlog.failed for backlog in backlogs)
     if target.state == REFUSING:
-        pending, failed = 0, failed + pending
+        failed += pending
+        pending = 0
     errors = [
         LastError(backlog.error_at, backlog.error, backlog.error_key)
         for backlog in backlogs

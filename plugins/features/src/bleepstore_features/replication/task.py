@@ -57,22 +57,28 @@ async def run_senders(services: Services) -> None:
             # A busy sender finishes its work, unless its rule was removed.
             busy = {place for place, (sender, _) in running.items() if sender.is_busy}
             async for place in in_turns((probed | busy) - targets.keys()):
+                bucket_id, name = place
                 with suppress(MetadataDamaged):  # its sender ends
-                    of_bucket = await reads.targets(place[0])
-                    targets.update((place, state) for state in of_bucket if state.target == place[1])
+                    for state in await reads.targets(bucket_id):
+                        if state.target == name:
+                            targets[place] = state
             async for place, (sender, task) in in_turns(list(running.items())):
-                is_over = place not in targets and (
-                    place in busy or (not sender.is_busy and now - woken_at[place] > LINGER)
-                )
+                if place in targets:
+                    is_over = False
+                elif place in busy:  # its rule was removed, or its row is damaged
+                    is_over = True
+                else:
+                    is_over = not sender.is_busy and now - woken_at[place] > LINGER
                 if task.done() or is_over:
                     del running[place], woken_at[place]
                     await cancel_all([task])
             async for place, state in in_turns(targets.items()):
                 if place not in running:
                     running[place] = await _start(services, reads, state, shares)
-                running[place][0].wake(state)
+                sender, _ = running[place]
+                sender.wake(state)
                 if place in probed:
-                    running[place][0].probe()
+                    sender.probe()
                 woken_at[place] = now
             for remote in remotes:
                 await remote.close_unused()

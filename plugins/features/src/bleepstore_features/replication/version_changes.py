@@ -54,7 +54,8 @@ class VersionChanges:
         except ClientError as error:
             if error.code == "AccessDenied":
                 raise ErrorWithReason(error.status, error.code, error.message, DENIALS[change]) from error
-            if error.code not in DELETED and not (change == ACL and error.code in WITHOUT_ACLS):
+            lacks_acls = change == ACL and error.code in WITHOUT_ACLS
+            if error.code not in DELETED and not lacks_acls:
                 raise
 
     async def _request(
@@ -142,20 +143,21 @@ class VersionChanges:
             for entry in listing.iterfind("{*}Annotations/{*}AnnotationEntry")
         }
         wanted = await reads.page(record)
-        for name in existing.keys() - {annotation.name for annotation in wanted}:
+        removed_names = existing.keys() - {annotation.name for annotation in wanted}
+        for name in removed_names:
             await self._annotate("DELETE", {**query, "annotationName": name})
         for annotation in wanted:
             name = annotation.name
-            stored = None if existing.get(name) == annotation.etag else await reads.get(record, name)
+            if existing.get(name) == annotation.etag:
+                continue
+            stored = await reads.get(record, name)
             if stored is None:
                 continue
-            text, named = (
-                await decrypt_value(self._services.objects, *stored),
-                {**query, "annotationName": name},
-            )
+            text = await decrypt_value(self._services.objects, *stored)
+            named_query = {**query, "annotationName": name}
             # With SSE-KMS equal texts have different ETags, and a locked copy refuses to replace one.
-            if name not in existing or await destination.read(record.key, named) != text:
-                await self._annotate("PUT", named, text)
+            if name not in existing or await destination.read(record.key, named_query) != text:
+                await self._annotate("PUT", named_query, text)
 
     async def _annotate(self, method: str, query: dict[str, str], text: bytes = b"") -> None:
         """Put or delete an annotation.

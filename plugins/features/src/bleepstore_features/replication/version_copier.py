@@ -112,10 +112,10 @@ class VersionCopier:
                     return False
                 copy = await self._create(destination, rule, queued, record)
                 await self.record(queued, copy=copy, keeps_order=bool(destination.identity))
-                if copy[0] and name in replication_settings(self._services.settings).targets:
-                    witnesses_of(self._services, self._target).add(
-                        LedgerEntry(queued.key, queued.seq, copy[0])
-                    )
+                copy_version, _ = copy
+                if copy_version and name in replication_settings(self._services.settings).targets:
+                    witness = LedgerEntry(queued.key, queued.seq, copy_version)
+                    witnesses_of(self._services, self._target).add(witness)
         if queued.work != DATA:
             await self._change(destination, rule, queued, record)
         return True
@@ -131,8 +131,9 @@ class VersionCopier:
         The reason raises the feature level of a cluster, so it is stored only if an event needs it.
         """
         bucket = await self._services.metadata.bucket(self._target.bucket_name)
-        is_followed = bucket is not None and NOTIFICATION in bucket.documents
-        if not is_followed or queued.state != PENDING or monotonic() < self._without_reasons_until:
+        has_notifications = bucket is not None and NOTIFICATION in bucket.documents
+        needs_reason = has_notifications and queued.state == PENDING
+        if not needs_reason or monotonic() < self._without_reasons_until:
             await self.record(queued, state=state, error=error)
             return
         try:
@@ -172,12 +173,17 @@ class VersionCopier:
                     raise
                 etag = ""
             return version, etag
+
         headers = {} if record is None else version_upload.source_header(record, version)
-        if not queued.tried:
+        if queued.tried:
+            source = version if headers else None
+            copy = await self._earlier_copy(destination, queued, record, source)
+            if copy is not None:
+                self._uploads.pop((queued.key, queued.seq), None)
+                return copy
+        else:
+            # Record the attempt first. If the reply is lost, the next attempt must look for this copy.
             await self.record(queued, tried=True)
-        elif copy := await self._earlier_copy(destination, queued, record, version if headers else None):
-            self._uploads.pop((queued.key, queued.seq), None)
-            return copy
         try:
             return await self._write(destination, rule, queued, record, headers)
         except ClientError as error:
@@ -193,7 +199,7 @@ class VersionCopier:
         record: ObjectRecord | None,
         headers: dict[str, str],
     ) -> tuple[str, str]:
-        if record is None:
+        if record is None:  # a delete marker: without a version id, DELETE adds one at the target
             reply = await destination.send("DELETE", queued.key, headers=headers)
             return reply.get("x-amz-version-id", ""), ""
         services = self._services
@@ -232,9 +238,11 @@ class VersionCopier:
         if source is None:
             is_ours = latest.etag == record.etag
         else:
-            found = await destination.client.head_object(destination.bucket, queued.key, latest.version)
-            is_ours = found.metadata.get(SOURCE_VERSION) == source
-        return (latest.version, latest.etag) if is_ours and latest.size == record.size else None
+            head = await destination.client.head_object(destination.bucket, queued.key, latest.version)
+            is_ours = head.metadata.get(SOURCE_VERSION) == source
+        if is_ours and latest.size == record.size:
+            return latest.version, latest.etag
+        return None
 
     async def _change(
         self,
@@ -243,13 +251,21 @@ class VersionCopier:
         queued: QueuedVersion,
         record: ObjectRecord | None,
     ) -> None:
-        """Send the changes. A replica has no entry in the ledger: a BleepStore has it under its id."""
+        """Send the queued changes of a version to its copy, if the copy's version id is known."""
         copy = await self._reads.copy(self._target.bucket, self._target.target, queued.key, queued.seq)
-        version = copy.version if copy is not None else queued.version if destination.identity else None
+        if copy is not None:
+            version = copy.version
+        elif destination.identity:
+            # A replica has no entry in the ledger, but a BleepStore has it under the same id.
+            version = queued.version
+        else:
+            version = None
+
         if record is not None and version:
             changes = VersionChanges(self._services, destination, record, version)
             for change in CHANGES:
-                if queued.work & change and (change != ACL or rule.acls):
+                is_excluded = change == ACL and not rule.acls
+                if queued.work & change and not is_excluded:
                     await changes.send(change)
             if queued.work & ANNOTATIONS and destination.identity:
                 await changes.send_annotations()

@@ -60,7 +60,8 @@ class VersionUpload:
 
     async def send(self, headers: Mapping[str, str], progress: Progress) -> tuple[str, str]:
         """Create the copy with these headers. Returns its version id and its ETag."""
-        record, parts = self._record, await self._parts()
+        record = self._record
+        parts = await self._parts()
         if parts:
             return await self._send_parts(parts, headers, progress)
         checksum = record.properties.attributes.checksum
@@ -100,9 +101,8 @@ class VersionUpload:
         """Send a range of the object. Not all servers know checksums, so they get one only without an MD5."""
         record = self._record
         encryption = self._record.properties.attributes.encryption
-        md5 = (
-            bytes.fromhex(etag) if MD5.fullmatch(etag) and not (encryption and encryption.hides_md5) else None
-        )
+        is_etag_md5 = MD5.fullmatch(etag) and not (encryption and encryption.hides_md5)
+        md5 = bytes.fromhex(etag) if is_etag_md5 else None
         if md5 is None and checksum is None and length > IN_MEMORY:
             md5 = await self._md5(start, length)
         async with contextlib.aclosing(self._objects.read(record, start, length)) as pieces:

@@ -57,7 +57,8 @@ def _add(server: BlockingClient, bucket: str, prefix: str, options: Namespace) -
     rules = stored_rules.read_rules(server, bucket)
     rules.convert()
     existing = rules.find(options.target, prefix)
-    rule = (existing or rules.add(options.target, prefix))._replace(
+    rule = existing or rules.add(options.target, prefix)
+    rule = rule._replace(
         is_enabled=True,
         copies_existing=not options.no_existing,
         copies_markers=not options.no_delete_markers,

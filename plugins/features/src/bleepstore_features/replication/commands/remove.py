@@ -42,7 +42,8 @@ def run(options: Namespace) -> int:
             print_error("cancelled; no rule was removed")
             return FOUND
         rules = read_rules(server, bucket)  # other rules may have changed during the question
-        if not {*removed} <= {*rules.rules()}:
+        are_unchanged = set(removed).issubset(rules.rules())
+        if not are_unchanged:
             raise CommandFailed(f"the rules of {bucket} have changed: run the command again")
         for rule in removed:
             rules.remove(rule.id)
@@ -64,13 +65,15 @@ def _selected(rules: Sequence[ReplicationRule], options: Namespace) -> list[Repl
     has_prefix = bool(prefix) or options.prefix is not None
     if not rules:
         raise CommandFailed(f"{bucket} has no replication rules")
-    matching = [
-        rule
-        for rule in rules
-        if options.rule in (None, rule.id)
-        and options.target in (None, rule.target)
-        and (not has_prefix or rule.prefix == prefix)
-    ]
+
+    matching = list(rules)
+    if options.rule is not None:
+        matching = [rule for rule in matching if rule.id == options.rule]
+    if options.target is not None:
+        matching = [rule for rule in matching if rule.target == options.target]
+    if has_prefix:
+        matching = [rule for rule in matching if rule.prefix == prefix]
+
     if not matching:
         raise CommandFailed(f"no rule matches: {bucket} has {_described(rules)}")
     if len(matching) > 1 and not options.all:

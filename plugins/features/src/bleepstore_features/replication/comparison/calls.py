@@ -48,21 +48,25 @@ async def _require_listing(call: Call, bucket: BucketRecord) -> None:
 
 async def _page(call: Call, *, repair: bool) -> Json:
     """The reply to one call. It is about one target. Raises AdminError."""
-    services, bucket = call.services, await call.bucket()
+    services = call.services
+    bucket = await call.bucket()
     await _require_listing(call, bucket)
-    deep, replicas, target_only = (
-        call.number(name, 0, minimum=0, maximum=1) == 1 for name in ("deep", "replicas", "target_only")
-    )
+    deep = _flag(call, "deep")
+    replicas = _flag(call, "replicas")
+    target_only = _flag(call, "target_only")
     if services.metadata.replication is None:
         raise AdminError("NotImplemented", "This server does not replicate buckets.")
     request = CheckRequest(call.query.get("prefix", ""), deep, replicas, target_only)
     shown = str if await is_administrator(call) else public_error
+
     rules, targets = await _targets(services, bucket, call.query.get("target"))
     names = sorted(targets)
-    cursor = Cursor.load(after) if (after := call.query.get("after")) else Cursor(target=names[0])
+    after = call.query.get("after")
+    cursor = Cursor.load(after) if after else Cursor(target=names[0])
     if cursor.target not in targets:
         raise AdminError("Conflict", f"The rules of {bucket.name} have changed. Run the check again.")
     target = targets[cursor.target]
+
     results = Results()
     error = None
     if not cursor.started:
@@ -77,19 +81,32 @@ async def _page(call: Call, *, repair: bool) -> Json:
     except ClientError as fault:
         has_more = False
         error = shown(failures.message(fault))
-    if repair and (queued := await queue_again(services, target, results.findings)):
-        text = "%s requeued %d versions of %s for replication target %s"
-        log.info(text, call.caller, queued, target.bucket_name, target.target)
-    following = next((Cursor(target=name) for name in names if name > cursor.target), None)
-    following = cursor if has_more else following
+
+    if repair:
+        queued = await queue_again(services, target, results.findings)
+        if queued:
+            text = "%s requeued %d versions of %s for replication target %s"
+            log.info(text, call.caller, queued, target.bucket_name, target.target)
+
+    later_names = [name for name in names if name > cursor.target]
+    if has_more:
+        following = cursor.dump()
+    elif later_names:
+        following = Cursor(target=later_names[0]).dump()
+    else:
+        following = None
     return {
         "target": target.target,
         "findings": [_json(finding, shown, repair=repair) for finding in results.findings],
         "counts": asdict(results.counts),
         "exclusions": dict(results.exclusions),
         "error": error,
-        "after": following and following.dump(),
+        "after": following,
     }
+
+
+def _flag(call: Call, name: str) -> bool:
+    return call.number(name, 0, minimum=0, maximum=1) == 1
 
 
 async def _targets(
@@ -117,8 +134,11 @@ async def _authorize_target(call: Call, target: TargetState) -> None:
     The server lists its own buckets with its own permissions, and the target can have another owner.
     """
     is_remote = target.target in replication_settings(call.services.settings).targets
-    if not is_remote and (local := await call.services.metadata.bucket(target.target)) is not None:
-        await _require_listing(call, local)
+    if is_remote:
+        return
+    bucket = await call.services.metadata.bucket(target.target)
+    if bucket is not None:
+        await _require_listing(call, bucket)
 
 
 async def queue_again(services: Services, target: TargetState, findings: Sequence[Finding]) -> int:

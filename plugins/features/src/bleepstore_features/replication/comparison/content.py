@@ -34,7 +34,8 @@ class ContentCheck:
 
     async def differences(self, head: Object, lock: Lock | None) -> dict[str, int]:
         """The names of all that differs, each with the work that repairs it."""
-        attributes, lock = self._record.properties.attributes, lock or Lock()
+        attributes = self._record.properties.attributes
+        lock = lock or Lock()
         # Servers add a content type if the source has none, so only the headers of the source count.
         differences = {
             name: DATA

@@ -68,19 +68,22 @@ class Changed(Exception):
 
 def is_same(entry: VersionEntry, standing: Standing, copy: Object) -> bool:
     """Whether kind, size and ETag of a copy are right."""
-    return entry.marker == copy.is_delete_marker and (entry.marker or not _difference(entry, standing, copy))
+    if entry.marker != copy.is_delete_marker:
+        return False
+    return entry.marker or not _difference(entry, standing, copy)
 
 
 def _difference(entry: VersionEntry, standing: Standing, copy: Object) -> str:
+    """Describe how the size or the ETag of a copy differs. Returns ``""`` if neither does."""
     if copy.size != entry.size:
         return f"size {copy.size:,} instead of {entry.size:,}"
     encryption = standing.properties and standing.properties.attributes.encryption
     if (encryption and encryption.hides_md5) or copy.headers.get(SSE, "").startswith("aws:kms"):
         return ""  # each side has a random ETag
     recorded = standing.copy.etag if standing.copy else ""
-    return (
-        "" if copy.etag in (entry.etag, recorded) else f"ETag {copy.etag} instead of {recorded or entry.etag}"
-    )
+    if copy.etag in (entry.etag, recorded):
+        return ""
+    return f"ETag {copy.etag} instead of {recorded or entry.etag}"
 
 
 class CopyCheck:
@@ -166,7 +169,8 @@ class CopyCheck:
         entry = suspect.entry
         if suspect.copy is None:
             return finding(MISSING, entry, work=DATA)
-        if not suspect.is_listed or (self._deep and not entry.marker):
+        compares_content = self._deep and not entry.marker
+        if not suspect.is_listed or compares_content:
             copy = await self._head(entry.key, suspect.copy)
             if copy is None and entry.marker and not self.destination.identity:
                 copy = await self._listed_version(entry.key, suspect.copy)
@@ -175,8 +179,10 @@ class CopyCheck:
             if copy.is_delete_marker != entry.marker:
                 detail = f"the copy is {'not ' if entry.marker else ''}a delete marker"
                 return self._needs_copy(DIFFERS, entry, detail)
-            if not entry.marker and (result := await self._compare(suspect, copy)):
-                return result
+            if not entry.marker:
+                difference = await self._compare(suspect, copy)
+                if difference is not None:
+                    return difference
         if suspect.may_be_hidden and await self._is_hidden(entry, suspect.copy):
             return self._needs_copy(NOT_LATEST, entry, "the copy of an older version is the latest one")
         if suspect.is_misplaced:
@@ -186,7 +192,8 @@ class CopyCheck:
     async def _compare(self, suspect: Suspect, copy: Object) -> Finding | None:
         entry = suspect.entry
         metadata = self.services.metadata
-        if detail := _difference(entry, suspect.standing, copy):
+        detail = _difference(entry, suspect.standing, copy)
+        if detail:
             return self._needs_copy(DIFFERS, entry, detail)
         if not self._deep or suspect.copy is None:
             return None
@@ -231,7 +238,8 @@ class CopyCheck:
         for _ in range(MAX_SEARCHED_PAGES):
             page = await self.list_versions(key, after, PAGE)
             copies = {copy.version: copy for copy in page.objects if copy.key == key}
-            if version in copies or not page.following or (was_listed and not copies):
+            is_past_key = was_listed and not copies
+            if version in copies or not page.following or is_past_key:
                 return copies.get(version)
             after = page.following
             was_listed = bool(copies)
@@ -241,15 +249,21 @@ class CopyCheck:
         """Whether the latest version at the target is the copy of an older version, and nothing is queued."""
         page = await self.list_versions(entry.key, "", NEWEST)
         latest = [copy for copy in page.objects if copy.key == entry.key and copy.is_latest]
-        if not any(seq < entry.seq for seq in (await self.originals(latest)).values()):
+        originals = await self.originals(latest)
+        is_older_on_top = any(seq < entry.seq for seq in originals.values())
+        if not is_older_on_top:
             return False
+
         current = await self._head(entry.key, None)
-        is_deleted = current is None or current.is_delete_marker
-        if entry.marker if is_deleted else current is not None and current.version == version:
+        if current is None or current.is_delete_marker:
+            is_visible = entry.marker
+        else:
+            is_visible = current.version == version
+        if is_visible:
             return False
-        return not await self.reads.queued_versions(
-            self.target.bucket, self.target.target, entry.key, limit=1
-        )
+
+        queued = await self.reads.queued_versions(self.target.bucket, self.target.target, entry.key, limit=1)
+        return not queued
 
 
 async def _repeated(request: Callable[[], Awaitable[T]]) -> T:

@@ -145,7 +145,8 @@ class Merge:
             page = await copies.list_versions(self._request.prefix, cursor.listing, PAGE)
             if page.following and page.following == cursor.listing:
                 raise unusable("The target repeated a page of ListObjectVersions.")
-            listed, self._position = Listed(page, await copies.originals(page.objects)), -1
+            listed = Listed(page, await copies.originals(page.objects))
+            self._position = -1
             while await self._compare_next(listed):
                 if self._must_end():
                     return True
@@ -187,18 +188,23 @@ class Merge:
     def _compare(self, entry: VersionEntry, standing: Standing | None, listed: Listed) -> None:
         cursor = self._cursor
         counts = self._results.counts
-        if standing is not None and (reason := self._exclusion(entry, standing)):
+        reason = None if standing is None else self._exclusion(entry, standing)
+        if reason is not None:
             counts.excluded += 1
             self._results.exclusions[reason] += 1
             return
-        is_newest, cursor.has_newer = not cursor.has_newer, True
+
+        is_newest = not cursor.has_newer
+        cursor.has_newer = True
         if standing is None or self._is_new(entry, standing):
             counts.changed += 1
             return
         counts.checked += 1
-        if waiting := self._waiting(entry, standing):
+        waiting = self._waiting(entry, standing)
+        if waiting is not None:
             self._results.findings.append(waiting)
             return
+
         version = self._copies.copy_id(entry, standing)
         if version == "":
             return  # the target makes no delete marker for a key without an object
@@ -206,10 +212,12 @@ class Merge:
         is_misplaced = False
         if copy is not None and version and self._copies.destination.identity:
             position = listed.positions[entry.key, version]
-            is_misplaced, self._position = position < self._position, position
+            is_misplaced = position < self._position
+            self._position = position
         may_be_hidden = is_newest and listed.may_hide(entry, copy)
         is_listed = copy is not None and is_same(entry, standing, copy)
-        if not is_listed or may_be_hidden or is_misplaced or (self._request.deep and not entry.marker):
+        compares_content = self._request.deep and not entry.marker
+        if not is_listed or may_be_hidden or is_misplaced or compares_content:
             self._suspects.append(Suspect(entry, standing, version, is_listed, may_be_hidden, is_misplaced))
 
     def _exclusion(self, entry: VersionEntry, standing: Standing) -> str | None:
@@ -255,7 +263,8 @@ class Merge:
         return None
 
     async def _confirm(self) -> None:
-        suspects, self._suspects = self._suspects, []
+        suspects = self._suspects
+        self._suspects = []
         outcomes = await asyncio.gather(*map(self._copies.confirm, suspects), return_exceptions=True)
         for outcome in outcomes:
             if isinstance(outcome, Changed):
