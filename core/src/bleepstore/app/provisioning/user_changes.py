@@ -6,8 +6,8 @@ The store remembers what was applied, in a document next to each record::
     configured/group/writers   the same without "groups" and "keys"
     configured/policy/lake     {"id": ..., "document": ...}
 
-Only the differences to it are applied, so changes that were made with IAM stay. ``keys`` has only access
-keys. The record of a key has the mark ``configured``, and is compared with the configuration itself.
+Only the differences from that document are applied, so changes that were made with IAM stay. ``keys`` has
+only access keys. The record of a key has the mark ``configured``, and is compared with the configuration.
 """
 
 from __future__ import annotations
@@ -65,23 +65,30 @@ class EntryChange:
         version = VersionRecord(id="v1", created=self._now, document=document)
         new = PolicyRecord(name=name, id=new_id("ANPA"), created=self._now, versions=[version])
         policy, applied = await self._open(new)
-        if document not in (applied.get("document"), policy.text):
+        needs_version = document not in (applied.get("document"), policy.text)
+        if needs_version:
             policy.last += 1
             policy.default = f"v{policy.last}"
-            policy.versions = [*policy.versions, replace(version, id=policy.default)][-MAX_VERSIONS:]
+            policy.versions.append(replace(version, id=policy.default))
+            policy.versions = policy.versions[-MAX_VERSIONS:]  # the oldest versions are dropped
         self._close(policy, {"document": document})
 
     async def group(self, name: str) -> None:
-        group, applied = await self._open(GroupRecord(name=name, id=new_id("AGPA"), created=self._now))
-        self._close(group, await self._grant(group, self._services.settings.groups[name], applied))
+        new = GroupRecord(name=name, id=new_id("AGPA"), created=self._now)
+        group, applied = await self._open(new)
+        wanted = await self._grant(group, self._services.settings.groups[name], applied)
+        self._close(group, wanted)
 
     async def user(self, entry: IamUserSettings, all_keys: Set[str]) -> None:
         """Apply the entry of a user. ``all_keys`` has the access keys of all entries."""
         new = UserRecord(name=entry.user_name, id=new_id("AIDA"), created=self._now)
         user, applied = await self._open(new)
         wanted = await self._grant(user, entry, applied)
-        wanted["groups"] = sorted({(await self._existing(GroupRecord, name)).id for name in entry.groups})
+
+        groups = [await self._existing(GroupRecord, name) for name in entry.groups]
+        wanted["groups"] = sorted({group.id for group in groups})
         user.groups = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
+
         listed = {key.access_key for key in entry.key_pairs}
         await self._remove_unlisted_keys(user, all_keys)
         for pair in entry.key_pairs:
@@ -94,15 +101,24 @@ class EntryChange:
         self._close(user, wanted)
 
     async def forget(self, name: str) -> Named | None:
-        """The record that a document with applied values is about. If it was deleted, so is the document."""
+        """Delete the document ``name`` with applied values if its user, group or policy was deleted.
+
+        Returns that record if it still exists.
+        """
         record_name = name.removeprefix(APPLIED)
         kinds: tuple[type[Named], ...] = (UserRecord, GroupRecord, PolicyRecord)
         kind = next((kind for kind in kinds if record_name.startswith(kind.document(""))), None)
-        if kind is None or (applied := await self._read(name)) is None:
+        if kind is None:
             return None
+        applied = await self._read(name)
+        if applied is None:
+            return None
+
         body = await self._read(record_name)
-        if body is not None and (record := kind.load(body)).id == json.loads(applied)["id"]:
-            return record
+        if body is not None:
+            record = kind.load(body)
+            if record.id == json.loads(applied)["id"]:  # a new record can have the name of a deleted one
+                return record
         self._documents[name] = None
         return None
 
@@ -136,9 +152,13 @@ class EntryChange:
         return kind.load(body)
 
     async def _open(self, new: N) -> tuple[N, dict[str, Any]]:
-        """The stored record with the name of ``new``, or else ``new``; and the values applied to it last."""
+        """Return the stored record with the name of ``new``, and the values that were last applied to it.
+
+        If no such record is stored, it returns ``new``.
+        """
         name = new.document(new.name)
-        body, applied = await self._read(name), json.loads(await self._read(APPLIED + name) or b"{}")
+        body = await self._read(name)
+        applied = json.loads(await self._read(APPLIED + name) or b"{}")
         if body is None:
             if applied:
                 self._log(logging.WARNING, new, "was deleted or renamed, but is still in the configuration")
@@ -178,27 +198,38 @@ class EntryChange:
         before = applied.get("inline", {})
         for name in before.keys() - grants.inline.keys():
             entity.policies.pop(name, None)
-        entity.policies |= {name: text for name, text in grants.inline.items() if text != before.get(name)}
+        for name, text in grants.inline.items():
+            if text != before.get(name):
+                entity.policies[name] = text
+
         account = self._services.accounts.first.number
-        attached = {
-            name if name in MANAGED else (await self._existing(PolicyRecord, name)).attachment(account)
-            for name in grants.managed
-        }
+        attached = set[str]()
+        for name in grants.managed:
+            if name in MANAGED:
+                attached.add(name)
+            else:
+                policy = await self._existing(PolicyRecord, name)
+                attached.add(policy.attachment(account))
         entity.attached = _merged(entity.attached, applied.get("attached", ()), sorted(attached))
         return {"inline": grants.inline, "attached": sorted(attached)}
 
     # --- keys -------------------------------------------------------------------------------------------
 
     async def _remove_unlisted_keys(self, user: UserRecord, listed: Set[str]) -> None:
-        """Remove the keys that an entry had, also from its renamed user. Another entry takes its own."""
+        """Remove the configured keys of this entry that no entry lists now, even if its user was renamed.
+
+        A key that has moved to another entry stays, and :meth:`_take_key` moves it to that entry's user.
+        """
         applied = json.loads(await self._read(APPLIED + user.document(user.name)) or b"{}")
         own = {key.id for key in user.keys}
-        for access_key in sorted((own | set(applied.get("keys", ()))) - listed):
+        candidates = own.union(applied.get("keys", ()))
+        for access_key in sorted(candidates - listed):
             owner = await self._read(key_document(access_key))
             if owner is None:
                 continue
             holder = user if access_key in own else await self._existing(UserRecord, owner.decode())
-            if _pop_configured_key(holder, access_key) is None:
+            removed = _pop_configured_key(holder, access_key)
+            if removed is None:  # only keys from the configuration are removed
                 continue
             if holder is not user:
                 self._write(holder)
@@ -213,22 +244,33 @@ class EntryChange:
         assert isinstance(users, StoredUsers)
         owner = await self._read(document)
         key = next((key for key in user.keys if key.id == pair.access_key), None)
-        ends_sessions = key is None
+        is_new = key is None
         if key is None:
-            key = KeyRecord(id=pair.access_key, created=self._now, salt="", made_from="")
-            if owner is not None and (key := await self._take_key(owner.decode(), user, key.id)) is None:
-                self.taken_keys[pair.access_key] = owner.decode()
-                return
+            if owner is None:
+                key = KeyRecord(id=pair.access_key, created=self._now, salt="", made_from="")
+            else:
+                key = await self._take_key(owner.decode(), user, pair.access_key)
+                if key is None:
+                    self.taken_keys[pair.access_key] = owner.decode()
+                    return
             user.keys.append(key)
+
         stored = users.stored_secret(key)
-        limits = (expiry_of(pair), pair.policy or "")
+        expires = expiry_of(pair)
+        policy = pair.policy or ""
         # If the old secret is unknown, a new one still ends the sessions: their tokens depend on it.
-        if ends_sessions or stored not in (None, pair.secret_key) or limits != (key.expires, key.policy):
-            self._documents[document] = user.name.encode()
+        has_new_secret = stored not in (None, pair.secret_key)
+        has_new_limits = expires != key.expires or policy != key.policy
+        if is_new or has_new_secret or has_new_limits:
+            self._documents[document] = user.name.encode()  # each write ends the key's sessions
+
         key.configured = True
-        (key.expires, key.policy) = limits
+        key.expires = expires
+        key.policy = policy
         if stored != pair.secret_key or not key.sealed:
-            key.salt = key.sealed = key.made_from = ""
+            key.salt = ""
+            key.sealed = ""
+            key.made_from = ""
             with suppress(KeyFileUnusable):  # then each process has the secret from its settings
                 key.sealed, key.made_from = await users.encrypt_configured(key.id, pair.secret_key)
         if not key.active:

@@ -45,8 +45,9 @@ class UserProvisioning:
     """The state of one process."""
 
     def __init__(self, services: Services) -> None:
-        """Check the settings, which no loader has seen if a program embeds the server. Raises ConfigError."""
+        """Check that the configured users are valid, and can be stored. Raises ConfigError."""
         settings = services.settings
+        # If a program embeds the server, the loader of the configuration has not checked the settings.
         check_users(settings, lambda *at: dotted(at))
         if services.metadata.iam_seq is None:
             raise ConfigError(f"users: the metadata engine {settings.metadata.engine} cannot store users")
@@ -87,7 +88,9 @@ class UserProvisioning:
                 await self._report()
                 self._has_reported = True
             for name, keys in list(self._taken_keys.items()):
-                if not all([await metadata.iam_document(f"key/{key}") for key in keys]):
+                owners = [await metadata.iam_document(f"key/{key}") for key in keys]
+                has_freed_key = not all(owners)
+                if has_freed_key:
                     await self._apply(name)
         except MetadataFull:
             self._fail("the disk is full")
@@ -145,7 +148,8 @@ class UserProvisioning:
     async def _commit(self, prepare: Callable[[EntryChange], Awaitable[T]]) -> tuple[EntryChange, T]:
         attempts = 0
         while True:
-            change, attempts = EntryChange(self._services), attempts + 1
+            attempts += 1
+            change = EntryChange(self._services)
             try:
                 result = await prepare(change)
                 await change.commit()

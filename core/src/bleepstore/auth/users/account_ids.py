@@ -46,7 +46,7 @@ async def fill_account_ids(
     start. By default no other account gets one of these two ids. A user can have the recorded id if it is
     configured.
 
-    ``record``: false for commands that may have another configuration than the server, and so must not decide
+    ``record``: false for commands whose configuration may differ from the server's. They must not decide
     which id is recorded.
     """
     kept = await metadata.first_account()
@@ -128,12 +128,11 @@ async def _owners(metadata: MetadataEngine) -> dict[str, Holdings]:
 async def unowned_buckets(auth: AuthSettings, metadata: MetadataEngine) -> str | None:
     """A log line with the buckets whose owner is not configured. ``auth``: from :func:`fill_account_ids`."""
     configured = _configured(auth)
-    unknown = {owner: found for owner, found in (await _owners(metadata)).items() if owner not in configured}
+    owners = await _owners(metadata)
+    unknown = [owner for owner in owners if owner not in configured]
     if not unknown:
         return None
-    descriptions = [
-        f"{_names(found)} (user_id: {owner})" for owner, found in list(unknown.items())[:MAX_NAMES]
-    ]
+    descriptions = [f"{_names(owners[owner])} (user_id: {owner})" for owner in unknown[:MAX_NAMES]]
     if len(unknown) > MAX_NAMES:
         descriptions.append(f"and the buckets of {len(unknown) - MAX_NAMES} more owners")
     return (

@@ -55,23 +55,25 @@ async def attached_policy(item: str, metadata: MetadataEngine) -> PolicyText | N
     if not arn.startswith("arn:"):
         return PolicyText(f"policy {item}, which this release does not know,", NOTHING)
     name = arn.rpartition("/")[2]
-    found = await metadata.iam_document(PolicyRecord.document(name))
-    policy = None if found is None else PolicyRecord.load(found.body)
-    if policy is None or policy.id != unique_id:
+    stored = await metadata.iam_document(PolicyRecord.document(name))
+    if stored is None:
+        return None
+    policy = PolicyRecord.load(stored.body)
+    if policy.id != unique_id:  # a new policy with the name of a deleted one
         return None
     return PolicyText(f"policy {policy.name}", policy.text)
 
 
 async def limiting_policy(item: str, kind: str, metadata: MetadataEngine) -> PolicyText:
     """The text of a ``kind`` of limit, such as a permissions boundary. A deleted policy allows nothing."""
-    found = await attached_policy(item, metadata)
-    if found is None:
+    policy = await attached_policy(item, metadata)
+    if policy is None:
         return PolicyText(f"{kind} {attached_arn(item)}, which was deleted,", NOTHING)
-    return found._replace(origin=f"{kind} {found.origin.removeprefix('policy ')}")
+    return policy._replace(origin=f"{kind} {policy.origin.removeprefix('policy ')}")
 
 
 def only_denies(text: PolicyText) -> PolicyText | None:
-    """A policy without its statements that allow; ``None`` if it has no others."""
+    """The policy without its Allow statements, or ``None`` if no statement is left."""
     document = json.loads(text.document)
     statements = document["Statement"] if isinstance(document["Statement"], list) else [document["Statement"]]
     denies = [statement for statement in statements if statement["Effect"] != "Allow"]

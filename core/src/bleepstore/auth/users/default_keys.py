@@ -45,13 +45,17 @@ class DefaultKeyGuard(Authenticator):
         """Cache of accepted Host headers, because all requests of a client have the same one."""
         self._account: Account | None = None
         """The account for which the two fields below are valid. New keys come with a new account object."""
-        self._is_default = self._is_configured = False
+        self._is_default = False
+        self._is_configured = False
 
     def insert_before(self, kind: type[Authenticator], added: Authenticator) -> None:
-        """Call an authenticator right before the one of this class, and after those that precede it."""
-        self._authenticators = tuple(
-            each for one in self._authenticators for each in ((added, one) if type(one) is kind else (one,))
-        )
+        """Insert ``added`` directly before the authenticator of the class ``kind``."""
+        authenticators = []
+        for authenticator in self._authenticators:
+            if type(authenticator) is kind:
+                authenticators.append(added)
+            authenticators.append(authenticator)
+        self._authenticators = tuple(authenticators)
 
     async def authenticate(self, x: Exchange) -> Authentication | None:
         for authenticator in self._authenticators:
@@ -92,10 +96,11 @@ class DefaultKeyGuard(Authenticator):
         return x.method not in READS
 
     def _look_up(self, identity: Identity) -> None:
-        found = self._accounts.credentials(identity.access_key)
+        credentials = self._accounts.credentials(identity.access_key)
+        secret = None if credentials is None else credentials[1]
         self._account = identity.account
-        self._is_default = found is not None and found[1].matches(DEFAULT_SECRET_KEY)
-        self._is_configured = found is not None and not isinstance(found[1], DefaultSecret)
+        self._is_default = secret is not None and secret.matches(DEFAULT_SECRET_KEY)
+        self._is_configured = secret is not None and not isinstance(secret, DefaultSecret)
 
     def _check_host(self, host: str) -> None:
         """Reject a Host header with a name that someone else could register."""
@@ -110,7 +115,8 @@ class DefaultKeyGuard(Authenticator):
             self._accepted_hosts.add(host)
 
     async def _check_origin(self, x: Exchange) -> None:
-        if origin := await self.foreign_origin(x):
+        origin = await self.foreign_origin(x)
+        if origin:
             raise S3Error(
                 "AccessDenied",
                 "The default credentials are not accepted for writes from a web page on another site: allow "
@@ -133,9 +139,12 @@ class DefaultKeyGuard(Authenticator):
         # Forms also send ``null`` if their page has a strict Referrer-Policy, as pages of Django have. Then
         # only Sec-Fetch-Site shows that the page is from this machine. Browsers do not say so for a sandboxed
         # page.
-        if origin == "null" and site in ("same-origin", "same-site") and is_local_origin(f"http://{x.host}"):
+        is_hidden_same_site = origin == "null" and site in ("same-origin", "same-site")
+        if is_hidden_same_site and is_local_origin(f"http://{x.host}"):
             return None
-        return None if is_local_origin(origin) or await self._allows_origin(x, origin) else origin[:256]
+        if is_local_origin(origin) or await self._allows_origin(x, origin):
+            return None
+        return origin[:256]
 
 
 def is_from_this_machine(x: Exchange) -> bool:

@@ -229,8 +229,8 @@ async def all_of(
     while truncated:
         page = await metadata.iam_documents(prefix, after=last)
         truncated = page.truncated
-        async for found in in_turns(page.entries):
-            assert not isinstance(found, str)
-            last = found.name
-            if wanted in found.body:
-                yield kind.load(found.body)
+        async for document in in_turns(page.entries):
+            assert not isinstance(document, str)
+            last = document.name
+            if wanted in document.body:
+                yield kind.load(document.body)

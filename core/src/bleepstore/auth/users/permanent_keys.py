@@ -30,10 +30,14 @@ async def find_permanent_key(x: Exchange, accounts: Accounts, access_key: str, s
     """The key of an account or a user. Raises S3Error InvalidAccessKeyId."""
     pair = accounts.credentials(access_key)
     if pair is not None:
-        return PermanentKey(Identity(account=pair[0], access_key=access_key, signature=scheme), pair[1])
+        account, secret = pair
+        return PermanentKey(Identity(account=account, access_key=access_key, signature=scheme), secret)
+
     users = x.services.users
     iam_seq = x.services.metadata.iam_seq
-    key = None if users is None or iam_seq is None else await users.key(access_key)
+    key = None
+    if users is not None and iam_seq is not None:  # otherwise the server stores no users
+        key = await users.key(access_key)
     if key is None:
         keep_evidence(x, RefusedKey(access_key))
         raise S3Error("InvalidAccessKeyId", AWSAccessKeyId=access_key[:128])

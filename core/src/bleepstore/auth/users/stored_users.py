@@ -61,27 +61,39 @@ class StoredUsers:
 
     async def credentials(self, access_key: str) -> tuple[User, Secret] | None:
         key = await self.key(access_key)
-        return None if key is None or key.expires or key.policy else (key.user, key.secret)
+        if key is None:
+            return None
+        if key.expires or key.policy:  # the result cannot carry these limits, so the caller would ignore them
+            return None
+        return key.user, key.secret
 
     async def key(self, access_key: str) -> UserKey | None:
         # Imported here: most servers have no users.
         from bleepstore.auth.users.iam_records import UserRecord, key_document
 
         owner = await self._metadata.iam_document(key_document(access_key))
-        found = owner and await self._metadata.iam_document(UserRecord.document(owner.body.decode()))
-        if not (owner and found):
+        if owner is None:
             return None
-        record = UserRecord.load(found.body)
+        document = await self._metadata.iam_document(UserRecord.document(owner.body.decode()))
+        if document is None:
+            return None
+
+        record = UserRecord.load(document.body)
         key = next((key for key in record.keys if key.id == access_key and key.active), None)
-        secret = key and self.secret_of(key)
-        if not (key and secret) or record.disabled:
+        if key is None:
+            return None
+        secret = self.secret_of(key)
+        if not secret or record.disabled:
             return None
         policy = PolicyText("the policy of the access key", key.policy) if key.policy else None
         return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
 
     def secret_of(self, key: KeyRecord) -> Secret | None:
         """The secret key, from the key file or else the configuration; ``None`` if neither has it."""
-        return self.stored_secret(key) or (self._configured.get(key.id) if key.configured else None)
+        stored = self.stored_secret(key)
+        if stored:
+            return stored
+        return self._configured.get(key.id) if key.configured else None
 
     def stored_secret(self, key: KeyRecord) -> Secret | None:
         """The secret key from the record and the key file alone."""
@@ -92,8 +104,10 @@ class StoredUsers:
     async def user(self, name: str) -> User | None:
         from bleepstore.auth.users.iam_records import UserRecord
 
-        found = await self._metadata.iam_document(UserRecord.document(name))
-        return None if found is None else await self._user(UserRecord.load(found.body))
+        document = await self._metadata.iam_document(UserRecord.document(name))
+        if document is None:
+            return None
+        return await self._user(UserRecord.load(document.body))
 
     async def _user(self, record: UserRecord) -> User:
         boundary = None
@@ -115,11 +129,18 @@ class StoredUsers:
         holders: list[Entity] = [user]
         if user.groups:
             holders += await self.groups(set(user.groups))
-        texts = await self._policies_of([holder for holder in holders if not holder.disabled])
-        if disabled := [holder for holder in holders if holder.disabled]:
+        enabled = [holder for holder in holders if not holder.disabled]
+        disabled = [holder for holder in holders if holder.disabled]
+
+        texts = await self._policies_of(enabled)
+        if disabled:
             from bleepstore.auth.users.attached_policies import only_denies
 
-            texts += filter(None, map(only_denies, await self._policies_of(disabled)))
+            # A disabled group grants nothing, but its denies still apply.
+            for text in await self._policies_of(disabled):
+                denies = only_denies(text)
+                if denies is not None:
+                    texts.append(denies)
         return tuple(texts)
 
     async def _policies_of(self, holders: Sequence[Entity]) -> list[PolicyText]:
@@ -128,7 +149,8 @@ class StoredUsers:
             for holder in holders
             for name, document in holder.policies.items()
         ]
-        if attached := dict.fromkeys(item for holder in holders for item in holder.attached):
+        attached = dict.fromkeys(item for holder in holders for item in holder.attached)
+        if attached:
             from bleepstore.auth.users.attached_policies import attached_policy
 
             managed = [await attached_policy(item, self._metadata) for item in attached]
@@ -140,8 +162,10 @@ class StoredUsers:
         from bleepstore.auth.users.iam_records import GroupRecord, all_of
 
         groups = []
-        for name in sorted({self._group_documents[id_] for id_ in ids if id_ in self._group_documents}):
-            if (document := await self._metadata.iam_document(name)) is not None:
+        known_names = {self._group_documents[id_] for id_ in ids if id_ in self._group_documents}
+        for name in sorted(known_names):
+            document = await self._metadata.iam_document(name)
+            if document is not None:
                 groups.append(GroupRecord.load(document.body))
         if {group.id for group in groups} == ids:
             return groups
@@ -156,7 +180,8 @@ class StoredUsers:
 
     async def unable_to_sign(self) -> str | None:
         """A log line with the users who cannot sign, because their secret key is not available."""
-        names, lines = await self._without_secret(), []
+        names = await self._without_secret()
+        lines = []
         if names.key_file:
             fault = self._key_file_fault(names.key_file)
             lines.append(f"{fault}. Restore the file, or create new access keys for them")
@@ -167,7 +192,8 @@ class StoredUsers:
 
     async def problems(self) -> Sequence[Problem]:
         """The problems of users without a usable secret, for ``bleepstore status``."""
-        names, problems = await self._without_secret(), []
+        names = await self._without_secret()
+        problems = []
         if names.key_file:
             source = "from another node or " if self._metadata.replicated else ""
             remedy = (
@@ -198,8 +224,10 @@ class StoredUsers:
         """The users without a secret key. Reads all users only if they or the key file have changed."""
         cached = self._without_key.entries(self._metadata)
         known = self._key_file.names()
-        if (names := cached.get(known)) is None:
-            names = cached[known] = await self._read_without_secret(known)
+        names = cached.get(known)
+        if names is None:
+            names = await self._read_without_secret(known)
+            cached[known] = names
         return names
 
     async def _read_without_secret(self, known: frozenset[str]) -> _WithoutSecret:
@@ -210,9 +238,11 @@ class StoredUsers:
 
         async for user in all_of(UserRecord, self._metadata):
             keys = [key for key in user.keys if key.active and key.made_from not in known]
-            if any(not key.configured or (key.sealed and key.id not in self._configured) for key in keys):
+            # A configured key needs no key file while the configuration has its secret.
+            unusable = [key for key in keys if not (key.configured and key.id in self._configured)]
+            if any(key.sealed or not key.configured for key in unusable):
                 names.key_file.append(user.name)
-            if any(key.configured and not key.sealed and key.id not in self._configured for key in keys):
+            if any(key.configured and not key.sealed for key in unusable):
                 names.configuration.append(user.name)
         return names
 
@@ -251,8 +281,10 @@ class StoredUsers:
         name = use_document(access_key)
         day = iso_time(now)[:10]
         try:
-            owner, known = await self._metadata.iam_document(key), await self._metadata.iam_document(name)
-            if owner is None or (known is not None and known.body >= day.encode()):
+            owner = await self._metadata.iam_document(key)
+            last_use = await self._metadata.iam_document(name)
+            is_recorded = last_use is not None and last_use.body >= day.encode()
+            if owner is None or is_recorded:
                 return  # the key was deleted, or another process was faster
             documents = {name: f"{day} {service} {self._region}".encode()}
             command = PutIamDocuments(
@@ -273,8 +305,10 @@ class StoredUsers:
 
     async def encrypt_configured(self, access_key: str, secret: Secret) -> tuple[str, str]:
         """Encrypt like :meth:`seal`, but do not replace a lost key file that other users need."""
-        if not self._key_file.names() and (await self._without_secret()).key_file:
-            return self._key_file.encrypt(access_key, secret, make=False)
+        if not self._key_file.names():
+            without_secret = await self._without_secret()
+            if without_secret.key_file:
+                return self._key_file.encrypt(access_key, secret, make=False)
         return self.seal(access_key, secret)
 
 
