@@ -31,7 +31,9 @@ STATUSES = {"Active": True, "Inactive": False}
 
 async def create_access_key(call: Call) -> Result:
     """CreateAccessKey. No later reply contains the secret key."""
-    return _add_key(call, await _user_below_key_limit(call, MAX_ACCESS_KEYS), _new_key(call, new_id("AKIA")))
+    user = await _user_below_key_limit(call, MAX_ACCESS_KEYS)
+    key = _new_key(call, new_id("AKIA"))
+    return _add_key(call, user, key)
 
 
 async def add_access_key(call: Call) -> Result:
@@ -45,8 +47,8 @@ async def add_access_key(call: Call) -> Result:
     _set_labels(call, key)
     user = await _user_below_key_limit(call, MAX_ADDED_KEYS)
     _check_policy_sizes([*user.keys, key])
-    is_of_account = call.x.services.accounts.credentials(key.id) is not None
-    if is_of_account or await call.body(key_document(key.id)) is not None:
+    is_account_key = call.x.services.accounts.credentials(key.id) is not None
+    if is_account_key or await call.body(key_document(key.id)) is not None:
         raise IamError("EntityAlreadyExists", f"The access key {key.id} already exists.")
     return _add_key(call, user, key, secret)
 
@@ -58,25 +60,27 @@ async def change_access_key(call: Call) -> Result:
     assert isinstance(users, StoredUsers)
     user, key = await _key(call)
     secret = _chosen_secret(call)
-    limits = (key.expires, key.policy)
+    old_limits = (key.expires, key.policy)
     if "Expiration" in parameters:
         key.expires = _expiration(call) if parameters["Expiration"] else None
     if "PolicyDocument" in parameters:
         key.policy = read_document(call) if parameters["PolicyDocument"] else ""
         _check_policy_sizes(user.keys)
     _set_labels(call, key)
-    old = users.secret_of(key)
-    is_new = secret is not None and (old is None or not old.matches(secret.reveal()))
-    if is_new or limits != (key.expires, key.policy):
+
+    old_secret = users.secret_of(key)
+    has_new_secret = secret is not None and (old_secret is None or not old_secret.matches(secret.reveal()))
+    has_new_limits = old_limits != (key.expires, key.policy)
+    if has_new_secret or has_new_limits:
         if key.configured:
             text = (
                 f"The access key {key.id} is defined in the server's configuration (users): change it there."
             )
             raise IamError("UnmodifiableEntity", text)
         call.put_body(key_document(key.id), user.name.encode())  # ends its sessions
-    if is_new:
+    if has_new_secret:
         _set_secret(call, key, secret)
-    return {"SecretChanged": is_new}
+    return {"SecretChanged": has_new_secret}
 
 
 def _new_key(call: Call, access_key: str) -> KeyRecord:

@@ -55,17 +55,22 @@ async def _details(call: Call, kinds: Collection[str]) -> AsyncIterator[tuple[st
     """
     by_id = {group.id: group async for group in all_of(GroupRecord, call.x.services.metadata)}
     async for group in in_turns(by_id.values() if "Group" in kinds else ()):
-        if (name := group.document(group.name)) > call.marker:
+        name = group.document(group.name)
+        if name > call.marker:
             yield "Group", name, _group(call, group)
     async for user in in_turns(await _users_of_page(call) if "User" in kinds else ()):
         yield "User", user.document(user.name), _user(call, user, by_id)
-    if call.marker > GroupRecord.document("") or all(LISTS[kind] != "Policies" for kind in kinds):
+    is_past_policies = call.marker > GroupRecord.document("")
+    wants_policies = any(LISTS[kind] == "Policies" for kind in kinds)
+    if is_past_policies or not wants_policies:
         return
     usages = await managed_policies.all_usages(call)
     for policy in await managed_policies.policies_of(call, "All"):
         usage = usages[policy.attachment(call.account.number)]
-        kind = "AWSManagedPolicy" if isinstance(policy, BuiltInPolicy) else "LocalManagedPolicy"
-        if kind in kinds and (usage.attached or usage.bounded or not isinstance(policy, BuiltInPolicy)):
+        is_built_in = isinstance(policy, BuiltInPolicy)
+        is_used = usage.attached or usage.bounded
+        kind = "AWSManagedPolicy" if is_built_in else "LocalManagedPolicy"
+        if kind in kinds and (is_used or not is_built_in):
             yield kind, policy.arn(call.account.number), _policy(call, policy, usage)
 
 

@@ -17,23 +17,27 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
     title = kind.kind.title()
 
     async def attach(call: Call) -> None:
-        entity, policy = await call.change(kind), await find_policy(call)
+        entity = await call.change(kind)
+        policy = await find_policy(call)
         item = policy.attachment(call.account.number)
-        # An item with the same ARN and another id is a deleted policy of the same name.
-        others = [other for other in entity.attached if attached_arn(other) != attached_arn(item)]
-        entity.attached = entity.attached if item in entity.attached else [*others, item]
+        if item not in entity.attached:
+            # An item with the same ARN and another id is a deleted policy of the same name.
+            others = [other for other in entity.attached if attached_arn(other) != attached_arn(item)]
+            entity.attached = [*others, item]
         if len(entity.attached) > MAX_ATTACHED:
             raise IamError("LimitExceeded", f"Cannot exceed quota for PoliciesPer{title}: {MAX_ATTACHED}")
 
     async def detach(call: Call) -> None:
-        entity, arn = await call.change(kind), call.parameter("PolicyArn", ARN)
+        entity = await call.change(kind)
+        arn = call.parameter("PolicyArn", ARN)
         kept = [item for item in entity.attached if attached_arn(item) != arn]
         if kept == entity.attached:
             raise IamError("NoSuchEntity", f"Policy {arn} was not found.")
         entity.attached = kept
 
     async def list_(call: Call) -> Result:
-        entity, prefix = await call.get(kind), call.parameters.get("PathPrefix", "/")
+        entity = await call.get(kind)
+        prefix = call.parameters.get("PathPrefix", "/")
         policies = [to_reply(item) for item in entity.attached]
         items = {item["PolicyArn"]: item for item in policies if _path(item["PolicyArn"]).startswith(prefix)}
         return call.page("AttachedPolicies", items)

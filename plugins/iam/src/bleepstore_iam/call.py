@@ -37,9 +37,11 @@ class Changes:
 
         Raises Refused IAM_CHANGED if another call was faster, and engine errors.
         """
-        if leniency := RehearsalHooks.of(x.services).leniency:
+        leniency = RehearsalHooks.of(x.services).leniency
+        if leniency:
+            prefix = key_document("")
             for name in self.documents:
-                if name.startswith(prefix := key_document("")):
+                if name.startswith(prefix):
                     leniency.note_key(name.removeprefix(prefix))
         if self.documents:
             command = PutIamDocuments(
@@ -139,10 +141,10 @@ class Call:
         """The content of a document. :meth:`commit` fails if the document has changed by then."""
         if name in self._changes.documents:
             return self._changes.documents[name]
-        found = await self.x.services.metadata.iam_document(name)
+        document = await self.x.services.metadata.iam_document(name)
         # The first read counts, because the call was authorized with it.
-        self._changes.unchanged.setdefault(name, 0 if found is None else found.seq)
-        return None if found is None else found.body
+        self._changes.unchanged.setdefault(name, 0 if document is None else document.seq)
+        return None if document is None else document.body
 
     async def find(self, kind: type[E], name: str) -> E | None:
         """A user, a group or a managed policy."""
@@ -160,10 +162,10 @@ class Call:
         Raises IamError NoSuchEntity, ValidationError.
         """
         name = self.parameter(f"{kind.kind.title()}Name") if name is None else name
-        found = await self.find(kind, name)
-        if found is None:
+        entity = await self.find(kind, name)
+        if entity is None:
             raise IamError("NoSuchEntity", f"The {kind.kind} with name {name} cannot be found.")
-        return found
+        return entity
 
     async def named_user(self) -> UserRecord:
         """The user that the call names, or else the caller. Raises IamError as :meth:`get` does."""
@@ -176,15 +178,15 @@ class Call:
 
         Also raises IamError UnmodifiableEntity.
         """
-        found = await self.get(kind, name)
-        if isinstance(found, ConfiguredUser):
+        entity = await self.get(kind, name)
+        if isinstance(entity, ConfiguredUser):
             text = (
-                f"{found.name} is an account defined in the server's configuration (auth.users): change it "
+                f"{entity.name} is an account defined in the server's configuration (auth.users): change it "
                 "there."
             )
             raise IamError("UnmodifiableEntity", text)
-        self.keep(found)
-        return found
+        self.keep(entity)
+        return entity
 
     def keep(self, entity: Named) -> None:
         """Let :meth:`commit` write a user, group or managed policy in its final state."""
@@ -199,7 +201,7 @@ class Call:
         """Set the new name and path of a user or group from :meth:`change`, if the call has them."""
         old = entity.name
         parameter = f"New{entity.kind.title()}Name"
-        self.put_body(entity.document(old), None)
+        self.put_body(entity.document(old), None)  # if the name stays, `stage` writes this document again
         if parameter in self.parameters:
             entity.name = self.parameter(parameter)
             if entity.name.lower() != old.lower():

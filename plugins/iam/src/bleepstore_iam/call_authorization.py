@@ -79,22 +79,30 @@ async def authorize(call: Call) -> None:
         return
     if not identity.account.is_administrator:
         raise IamError("AccessDenied", "Only the root account (auth.access_key) and its users can call IAM.")
-    if identity.user is None and not identity.is_restricted:
+    is_unrestricted_root = identity.user is None and not identity.is_restricted
+    if is_unrestricted_root:
         return
+
     tags = requested_tags(call)
     _check_lengths(call, tags)
     resources, facts = await _subject(call)
-    actions = (operation.permission.action, ALSO_NEEDS.get(operation.name, ""))
-    if reason := fixed_refusal(identity, actions[0]):
-        raise _denied(call, actions[0], resources[0], reason, shown=True)
+    reason = fixed_refusal(identity, operation.permission.action)
+    if reason:
+        raise _denied(call, operation.permission.action, resources[0], reason, shown=True)
+
     facts |= request_tag_facts(tags, RESOURCE_TAG)
+    required = [operation.permission.action]
+    if operation.name in ALSO_NEEDS:
+        required.append(ALSO_NEEDS[operation.name])
     similar = ALSO_DENIED_BY.get(operation.name, ())
-    for action, resource in product((*filter(None, actions), *similar), resources):
+    for action, resource in product((*required, *similar), resources):
         permission = replace(operation.permission, action=action)
         access = Access(identity=identity, permission=permission, exchange=call.x, facts=facts)
         decision = await decide_by_policies(access, resource)
-        if decision is Decision.DENY or (decision is not Decision.ALLOW and action not in similar):
+        lacks_allow = action not in similar and decision is not Decision.ALLOW
+        if decision is Decision.DENY or lacks_allow:
             raise _denied(call, action, resource, access.rule, facts)
+
     if operation.name in _PURGES:
         await _authorize_removals(call, facts)
 
@@ -104,7 +112,8 @@ def _check_lengths(call: Call, tags: dict[str, str | None]) -> None:
     if len(tags) > MAX_TAGS:
         raise IamError("LimitExceeded", f"Cannot exceed quota for Tags: {MAX_TAGS}")
     for name, value in call.parameters.items():
-        if len(value) > MAX_ARN and (name in _COMPARED or name.startswith(("Tags.", "TagKeys."))):
+        is_compared = name in _COMPARED or name.startswith(("Tags.", "TagKeys."))
+        if is_compared and len(value) > MAX_ARN:
             raise IamError("ValidationError", f"{name[:128]} may have at most {MAX_ARN} characters.")
 
 
@@ -128,8 +137,10 @@ async def _authorize_sts(call: Call) -> None:
     if x.operation.name == "GetCallerIdentity":
         return
     action = x.operation.permission.action
-    resource = (x.operation.name == "AssumeRole" and call.parameters.get("RoleArn", "")[:MAX_ARN]) or "*"
-    if reason := fixed_refusal(x.identity, action):
+    role_arn = call.parameters.get("RoleArn", "") if x.operation.name == "AssumeRole" else ""
+    resource = role_arn[:MAX_ARN] or "*"
+    reason = fixed_refusal(x.identity, action)
+    if reason:
         raise _denied(call, action, resource, reason, shown=True)
     access = Access(identity=x.identity, permission=x.operation.permission, exchange=x)
     if await decide_by_policies(access, resource) is Decision.DENY:
@@ -171,26 +182,42 @@ async def _subject(call: Call) -> tuple[list[str], dict[str, str | None]]:
         return [everything], {}
     if name in ON_POLICY:
         return [call.parameters.get("PolicyArn", everything)], {}
-    is_of_group = "Group" in name and name != "ListGroupsForUser"
-    kind: type[Named] = GroupRecord if is_of_group else UserRecord
-    if name == "CreatePolicy":
-        kind = PolicyRecord
+
+    kind = _kind_of_resource(name)
     parameter = f"{kind.kind.title()}Name"
     if parameter not in call.parameters:
-        return [call.user.arn if call.user is not None and name in ON_CALLER else everything], {}
-    entity = call.parameter(parameter)
-    # Use the name as it is stored: ARNs are case-sensitive, but names are not.
-    found = None if name == "CreatePolicy" else await call.find(kind, entity)
-    arn = f"arn:aws:iam::{number}:{kind.kind}"
-    path, stored = (call.path, entity) if found is None else (found.path, found.name)
-    resources = [f"{arn}{path}{stored}"]
-    if name.startswith("Update") and name != "UpdateAccessKey":
-        path = call.parameters.get("NewPath", path)
-        resources.append(f"{arn}{path}{call.parameters.get(f'New{parameter}', stored)}")
-    return resources, _facts(call, found)
+        if call.user is not None and name in ON_CALLER:
+            return [call.user.arn], {}
+        return [everything], {}
+
+    entity_name = call.parameter(parameter)
+    existing = None if name == "CreatePolicy" else await call.find(kind, entity_name)
+    if existing is None:
+        path = call.path
+    else:
+        # Use the name as it is stored: ARNs are case-sensitive, but names are not.
+        path = existing.path
+        entity_name = existing.name
+
+    arn_prefix = f"arn:aws:iam::{number}:{kind.kind}"
+    resources = [f"{arn_prefix}{path}{entity_name}"]
+    can_rename = name.startswith("Update") and name != "UpdateAccessKey"
+    if can_rename:
+        new_path = call.parameters.get("NewPath", path)
+        new_name = call.parameters.get(f"New{parameter}", entity_name)
+        resources.append(f"{arn_prefix}{new_path}{new_name}")
+    return resources, _facts(call, existing)
 
 
-def _facts(call: Call, found: Named | None) -> dict[str, str | None]:
+def _kind_of_resource(operation_name: str) -> type[Named]:
+    if operation_name == "CreatePolicy":
+        return PolicyRecord
+    if "Group" in operation_name and operation_name != "ListGroupsForUser":
+        return GroupRecord
+    return UserRecord
+
+
+def _facts(call: Call, existing: Named | None) -> dict[str, str | None]:
     """The managed policy that a call attaches or detaches, and the user's permissions boundary.
 
     If the call sets a boundary, it is the new one.
@@ -200,14 +227,14 @@ def _facts(call: Call, found: Named | None) -> dict[str, str | None]:
         facts[POLICY] = call.parameters.get("PolicyArn")
     if call.x.operation.name in ("CreateUser", "PutUserPermissionsBoundary"):
         facts[BOUNDARY] = call.parameters.get("PermissionsBoundary")
-    elif isinstance(found, UserRecord) and found.boundary:
-        facts[BOUNDARY] = attached_arn(found.boundary)
+    elif isinstance(existing, UserRecord) and existing.boundary:
+        facts[BOUNDARY] = attached_arn(existing.boundary)
     return facts
 
 
-# --- the actions of AWS whose work PurgeUser and PurgeGroup do ------------------------------------
-# At AWS, a deny of one of these actions also prevents the deletion of the user or group. So it refuses these
-# calls.
+# --- the AWS actions that PurgeUser and PurgeGroup include ----------------------------------------
+# At AWS, a deny of one of these actions also prevents the deletion of the user or group. So such a deny
+# refuses the purge.
 
 _PURGES: dict[str, type[Entity]] = {"PurgeUser": UserRecord, "PurgeGroup": GroupRecord}
 
@@ -220,7 +247,7 @@ class _Removal(NamedTuple):
 
 
 async def _removals(call: Call) -> list[_Removal]:
-    """What a call of :data:`_PURGES` removes besides its user or group. Raises IamError ValidationError."""
+    """The policies, keys and memberships that a purge removes. Raises IamError ValidationError."""
     kind = _PURGES[call.x.operation.name]
     title = kind.kind.title()
     number = call.account.number

@@ -51,7 +51,8 @@ class Transaction:
 
         Raises IamError AccessDenied, and S3Error if the caller's key is no longer valid.
         """
-        identity = self._x.authentication.identity = await renewed_identity(self._x)
+        identity = await renewed_identity(self._x)
+        self._x.authentication.identity = identity
         if extra:
             identity = _with_policy(identity, PolicyText("the permissions for this call", extra))
         x = copy(self._x)
@@ -66,13 +67,13 @@ class Transaction:
 
         Raises S3Error if the caller's key is no longer valid.
         """
-        identity = self._x.authentication.identity = await renewed_identity(self._x)
+        identity = await renewed_identity(self._x)
+        self._x.authentication.identity = identity
         if identity.account is None:
             return Decision.ABSTAIN
         permission = replace(self._x.operation.permission, action=action)
-        return await decide_by_policies(
-            Access(identity=identity, permission=permission, exchange=self._x), "*"
-        )
+        access = Access(identity=identity, permission=permission, exchange=self._x)
+        return await decide_by_policies(access, "*")
 
     async def commit(self) -> None:
         """Write the changes of all calls.
@@ -83,12 +84,16 @@ class Transaction:
 
 
 def _with_policy(identity: Identity, text: PolicyText) -> Identity:
-    user = identity.user and replace(identity.user, policies=(*identity.user.policies, text))
-    return replace(identity, user=user, limits=tuple((*texts, text) for texts in identity.limits))
+    """Add a policy to the user, and to each limit of its key or session."""
+    user = identity.user
+    if user is not None:
+        user = replace(user, policies=(*user.policies, text))
+    limits = tuple((*texts, text) for texts in identity.limits)
+    return replace(identity, user=user, limits=limits)
 
 
 def _with_own_keys(identity: Identity) -> Identity:
-    """Add a policy to a user. Denies, its boundary and the limits of its key apply as to any other policy."""
+    """Allow a user to manage its own keys. Denies, its boundary and the limits of its key still apply."""
     user = identity.user
     if user is None:
         return identity

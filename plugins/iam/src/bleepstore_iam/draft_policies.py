@@ -17,19 +17,28 @@ from bleepstore.user_input.byte_order_marks import without_mark
 
 
 def with_draft(user: User, draft: PolicyText) -> User:
-    """The user with the draft instead of the policy with the same origin, or else in addition."""
-    of_disabled_group = f"the denies of {draft.origin}"
+    """The user with the draft in place of the policy with the same origin, or added if there is none."""
+    denies_origin = f"the denies of {draft.origin}"
     origins = {text.origin for text in user.policies}
-    others = [text for text in user.policies if text.origin not in (draft.origin, of_disabled_group)]
-    is_disabled = of_disabled_group in origins and draft.origin not in origins
-    counted = only_denies(draft) if is_disabled else draft
+    is_granted = draft.origin in origins
+    is_in_disabled_group = denies_origin in origins
+
     boundary = user.boundary
-    as_boundary = f"permissions boundary {draft.origin.removeprefix('policy ')}"
-    if boundary is not None and boundary.origin == as_boundary:
-        boundary = draft._replace(origin=as_boundary)
-        if origins.isdisjoint((draft.origin, of_disabled_group)):
-            counted = None
-    return replace(user, policies=(*others, *filter(None, [counted])), boundary=boundary)
+    boundary_origin = f"permissions boundary {draft.origin.removeprefix('policy ')}"
+    is_boundary = boundary is not None and boundary.origin == boundary_origin
+    if is_boundary:
+        boundary = draft._replace(origin=boundary_origin)
+
+    policies = [text for text in user.policies if text.origin not in (draft.origin, denies_origin)]
+    if is_granted:
+        policies.append(draft)
+    elif is_in_disabled_group:
+        denies = only_denies(draft)
+        if denies is not None:
+            policies.append(denies)
+    elif not is_boundary:  # a policy that is only the boundary grants nothing
+        policies.append(draft)
+    return replace(user, policies=tuple(policies), boundary=boundary)
 
 
 class _DraftAuthorizer(PolicyAuthorizer):

@@ -61,7 +61,8 @@ def iam_error(fault: Exception) -> IamError:
     if isinstance(fault, MetadataDamaged):
         return IamError("ServiceFailure", DAMAGED_METADATA)
     if isinstance(fault, OUTAGES):
-        return IamError("ServiceUnavailable", str(fault) or None if isinstance(fault, MetadataBusy) else None)
+        reason = str(fault) if isinstance(fault, MetadataBusy) else ""
+        return IamError("ServiceUnavailable", reason or None)
     if isinstance(fault, S3Error):
         code = _FROM_S3.get(fault.code, fault.code)
         if code not in CODES:

@@ -18,8 +18,10 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
     title = kind.kind.title()
 
     async def put(call: Call) -> None:
-        entity, name = await call.change(kind), call.parameter("PolicyName")
-        entity.policies[name] = document = without_mark(call.parameters.get("PolicyDocument", ""))
+        entity = await call.change(kind)
+        name = call.parameter("PolicyName")
+        document = without_mark(call.parameters.get("PolicyDocument", ""))
+        entity.policies[name] = document  # it is stored only if the checks below pass
         if sum(map(len, entity.policies.values())) > MAX_INLINE_POLICIES:
             raise IamError(
                 "LimitExceeded",
@@ -28,7 +30,8 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
         check_user_policy(document, call.x.services.dialect)
 
     async def get(call: Call) -> Result:
-        entity, name = await call.get(kind), call.parameter("PolicyName")
+        entity = await call.get(kind)
+        name = call.parameter("PolicyName")
         if name not in entity.policies:
             raise _missing(kind, name)
         document = quote(entity.policies[name], safe="")
@@ -39,9 +42,11 @@ def _actions(kind: type[Entity]) -> dict[str, Action]:
         return call.page("PolicyNames", {name: name for name in entity.policies})
 
     async def delete(call: Call) -> None:
-        entity, name = await call.change(kind), call.parameter("PolicyName")
-        if entity.policies.pop(name, None) is None:
+        entity = await call.change(kind)
+        name = call.parameter("PolicyName")
+        if name not in entity.policies:
             raise _missing(kind, name)
+        del entity.policies[name]
 
     return {
         f"Put{title}Policy": put,

@@ -119,15 +119,18 @@ async def list_policies(call: Call) -> Result:
     prefix = call.parameters.get("PathPrefix", "/")
     used_as = call.parameters.get("PolicyUsageFilter")
     only_attached = call.parameters.get("OnlyAttached") == "true"
-    usages, policies = await all_usages(call), dict[str, Any]()
+    usages = await all_usages(call)
+    policies = dict[str, Any]()
     for policy in await policies_of(call, call.parameters.get("Scope", "All")):
         arn = policy.arn(call.account.number)
         usage = usages[policy.attachment(call.account.number)]
-        if not policy.path.startswith(prefix) or (only_attached and not (usage.attached or usage.bounded)):
+        if not policy.path.startswith(prefix):
             continue
-        if (used_as == "PermissionsPolicy" and not usage.attached) or (
-            used_as == "PermissionsBoundary" and not usage.bounded
-        ):
+        if only_attached and not (usage.attached or usage.bounded):
+            continue
+        if used_as == "PermissionsPolicy" and not usage.attached:
+            continue
+        if used_as == "PermissionsBoundary" and not usage.bounded:
             continue
         policies[arn] = to_reply(call, policy, usage)
     return call.page("Policies", policies)
@@ -147,15 +150,18 @@ async def policies_of(call: Call, scope: str) -> list[PolicyRecord]:
 
 
 async def tag_policy(call: Call) -> None:
-    set_tags(call, (await find_policy(call, change=True)).tags)
+    policy = await find_policy(call, change=True)
+    set_tags(call, policy.tags)
 
 
 async def untag_policy(call: Call) -> None:
-    remove_tags(call, (await find_policy(call, change=True)).tags)
+    policy = await find_policy(call, change=True)
+    remove_tags(call, policy.tags)
 
 
 async def list_policy_tags(call: Call) -> Result:
-    return tag_page(call, (await find_policy(call)).tags)
+    policy = await find_policy(call)
+    return tag_page(call, policy.tags)
 
 
 async def all_usages(call: Call) -> Mapping[str, Usage]:

@@ -63,12 +63,12 @@ async def delete_policy_version(call: Call) -> None:
 
 def _version(call: Call, policy: PolicyRecord) -> VersionRecord:
     """The version that a call names. Raises IamError ValidationError, NoSuchEntity."""
-    unique = call.parameter("VersionId", ID)
-    found = next((version for version in policy.versions if version.id == unique), None)
-    if found is None:
-        arn = policy.arn(call.account.number)
-        raise IamError("NoSuchEntity", f"Policy {arn} version {unique} does not exist or is not attachable.")
-    return found
+    version_id = call.parameter("VersionId", ID)
+    for version in policy.versions:
+        if version.id == version_id:
+            return version
+    arn = policy.arn(call.account.number)
+    raise IamError("NoSuchEntity", f"Policy {arn} version {version_id} does not exist or is not attachable.")
 
 
 def to_reply(policy: PolicyRecord, version: VersionRecord) -> dict[str, Any]:

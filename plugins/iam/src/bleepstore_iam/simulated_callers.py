@@ -34,8 +34,10 @@ async def simulated_caller(call: Call) -> SimulatedCaller:
     token = call.parameters.get("SessionToken", "")
     if "AccessKeyId" not in call.parameters and not token:
         identity = await _with_arn(call, arn)
-        if identity.user is not None and (await call.get(UserRecord, identity.user.name)).disabled:
-            return SimulatedCaller(identity, refusal=f"user {identity.user.name} is disabled")
+        if identity.user is not None:
+            record = await call.get(UserRecord, identity.user.name)
+            if record.disabled:
+                return SimulatedCaller(identity, refusal=f"user {identity.user.name} is disabled")
         return SimulatedCaller(identity)
     if arn:
         raise IamError("InvalidInput", "PolicySourceArn cannot be combined with AccessKeyId or SessionToken.")
@@ -50,8 +52,10 @@ async def _with_arn(call: Call, arn: str) -> Identity:
     accounts = call.x.services.accounts
     users = call.x.services.users
     number, _, name = arn.removeprefix("arn:aws:iam::").partition(":")
-    if name == "root" and (account := accounts.by_number(number)) is not None:
-        return Identity(account=account)
+    if name == "root":
+        account = accounts.by_number(number)
+        if account is not None:
+            return Identity(account=account)
     assert users is not None
     user = await users.user(name.rpartition("/")[2]) if name.startswith("user/") else None
     if user is None or user.arn != arn:

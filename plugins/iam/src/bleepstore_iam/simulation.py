@@ -68,12 +68,18 @@ async def simulate_principal_policy(call: Call) -> Result:
     """SimulatePrincipalPolicy. The call may add policies, and replace the boundary or a saved policy."""
     caller = await simulated_caller(call)
     identity = caller.identity
-    if (user := identity.user) is not None:
+    user = identity.user
+    if user is not None:
         policies, boundary = _given(call)
-        if policies and (origin := call.parameters.get("ReplacedPolicy", "")[:MAX_VALUE]):
-            user, policies = with_draft(user, policies[0]._replace(origin=origin)), policies[1:]
+        replaced_origin = call.parameters.get("ReplacedPolicy", "")[:MAX_VALUE]
+        if policies and replaced_origin:
+            draft = policies[0]._replace(origin=replaced_origin)
+            user = with_draft(user, draft)
+            policies = policies[1:]
         user = replace(user, policies=(*user.policies, *policies))
-        identity = replace(identity, user=user if boundary is None else replace(user, boundary=boundary))
+        if boundary is not None:
+            user = replace(user, boundary=boundary)
+        identity = replace(identity, user=user)
     return await _results(call, caller._replace(identity=identity), whole=True)
 
 
@@ -91,16 +97,15 @@ async def simulate_custom_policy(call: Call) -> Result:
     return await _results(call, SimulatedCaller(Identity(account=call.account, user=user)), whole=False)
 
 
+def _listed_policies(call: Call, parameter: str) -> list[PolicyText]:
+    documents = enumerate(call.listed(parameter), 1)
+    return [PolicyText(f"{parameter}.{number}", without_mark(document)) for number, document in documents]
+
+
 def _given(call: Call) -> tuple[tuple[PolicyText, ...], PolicyText | None]:
     """The policies and the permissions boundary in the parameters of a call. Raises IamError InvalidInput."""
-    texts = {
-        name: [
-            PolicyText(f"{name}.{number}", without_mark(document))
-            for number, document in enumerate(call.listed(name), 1)
-        ]
-        for name in ("PolicyInputList", "PermissionsBoundaryPolicyInputList")
-    }
-    policies, boundaries = texts.values()
+    policies = _listed_policies(call, "PolicyInputList")
+    boundaries = _listed_policies(call, "PermissionsBoundaryPolicyInputList")
     if sum(len(text.document) for text in (*policies, *boundaries)) > MAX_POLICIES:
         raise IamError("ValidationError", f"The policies may total at most {MAX_POLICIES} characters.")
     if len(boundaries) > 1:
@@ -154,7 +159,12 @@ def _facts(call: Call) -> dict[str, Any]:
         key = normalized(name)
         values = call.listed(f"ContextEntries.member.{number}.ContextKeyValues")
         multivalued = KEYS.get(key, ELSEWHERE).multivalued
-        facts[key] = (tuple(values) if multivalued else values[0]) if values else None
+        if not values:
+            facts[key] = None
+        elif multivalued:
+            facts[key] = tuple(values)
+        else:
+            facts[key] = values[0]
     return facts
 
 
@@ -182,12 +192,21 @@ async def _as_request(
             decision = "allowed"
             rule = "a session needs no permission, and no policy denies it"
     elif service == "iam" and decision == "allowed" and name in _ALSO_NEEDS:
-        second = await _policies_alone(call, identity, _ALSO_NEEDS[name], resource, facts)
-        decision, rule = (decision, rule) if second[0] == "allowed" else second
-    for similar in _ALSO_DENIED_BY.get(name, ()) if service == "iam" else ():
-        second = await _policies_alone(call, identity, similar, resource, facts)
-        decision, rule = second if second[0] == "explicitDeny" else (decision, rule)
-    if (reason := fixed_refusal(identity, action)) is not None and (decision == "allowed" or service != "s3"):
+        other_decision, other_rule = await _policies_alone(call, identity, _ALSO_NEEDS[name], resource, facts)
+        if other_decision != "allowed":
+            decision = other_decision
+            rule = other_rule
+
+    if service == "iam":
+        for similar in _ALSO_DENIED_BY.get(name, ()):
+            other_decision, other_rule = await _policies_alone(call, identity, similar, resource, facts)
+            if other_decision == "explicitDeny":
+                decision = other_decision
+                rule = other_rule
+
+    reason = fixed_refusal(identity, action)
+    is_refused_by_s3 = service == "s3" and decision != "allowed"
+    if reason is not None and not is_refused_by_s3:
         return "explicitDeny", reason
     if decision == "allowed" and identity.session is not None and action.lower() == "s3:updatejobstatus":
         rule += ", but temporary credentials can only cancel a job"
@@ -223,8 +242,12 @@ async def _request(
     operation = next(
         (row for row in call.operations if row.permission.action == needed and not row.per_key), None
     )
-    if of_snapshots := next((right for right in SNAPSHOT_PERMISSIONS if right.action == action), None):
-        operation = replace(call.x.operation, scope=Scope.BUCKET, permission=of_snapshots, loads=Load.BUCKET)
+    for permission in SNAPSHOT_PERMISSIONS:
+        if permission.action == action:
+            operation = replace(
+                call.x.operation, scope=Scope.BUCKET, permission=permission, loads=Load.BUCKET
+            )
+            break
     if operation is None:
         instead = OF_OPERATIONS.get(action.lower())
         hint = f" This operation needs {instead}." if instead else ""
@@ -237,16 +260,20 @@ async def _request(
         # A request for the bucket has no key. For a listing, the rest of the resource is the prefix.
         if action.startswith("s3:ListBucket"):
             access.facts = {"s3:prefix": access.key, **facts}
-        access.key = access.exchange.key = access.object = None
+        access.key = None
+        access.exchange.key = None
+        access.object = None
     if action in _GRANTED_LIKE:
         access.permission = replace(access.permission, action=action)
     elif needed != action:
         latest = access.object.version if access.object else None
         access.version = facts.get("s3:versionid") or latest or NULL_VERSION
     x = access.exchange
-    is_new = action == "s3:CreateBucket" and access.bucket is None
-    if is_new and (reason := creation_refusal(x, x.bucket_name or "")):
-        return _DECISIONS[Decision.DENY], reason
+    creates_bucket = action == "s3:CreateBucket" and access.bucket is None
+    if creates_bucket:
+        reason = creation_refusal(x, x.bucket_name or "")
+        if reason:
+            return _DECISIONS[Decision.DENY], reason
     decision = await decide(access)
     if decision is Decision.ALLOW:
         return _DECISIONS[decision], access.rule or "the owner has full access, or an ACL grants this"
@@ -259,14 +286,14 @@ async def _access(call: Call, identity: Identity, operation: Operation, resource
     x = _exchange(call, identity, operation)
     x.bucket_name = name
     x.key = key if slash else None
-    bucket, found = await x.services.metadata.object(name, key)
+    bucket, record = await x.services.metadata.object(name, key)
     if bucket is None and operation.loads is not Load.NOTHING:
         raise IamError("NoSuchEntity", f"There is no bucket {name[:64]}.")
     return Access(
         identity=identity,
         permission=operation.permission,
         bucket=bucket,
-        object=found,
+        object=record,
         key=x.key,
         exchange=x,
     )

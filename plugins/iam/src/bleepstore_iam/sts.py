@@ -44,8 +44,9 @@ async def get_caller_identity(call: Call) -> Result:
     identity = call.x.identity
     session = call.x.identity.session
     assert identity.account is not None
-    id_, arn = (caller_id(identity), caller_arn(identity)) if session is None else (session.id, session.arn)
-    return {"UserId": id_, "Account": identity.account.number, "Arn": arn}
+    user_id = caller_id(identity) if session is None else session.id
+    arn = caller_arn(identity) if session is None else session.arn
+    return {"UserId": user_id, "Account": identity.account.number, "Arn": arn}
 
 
 async def assume_role(call: Call) -> Result:
@@ -89,7 +90,8 @@ async def _new_session(
     if (parent.identity.account, parent.identity.user) != (x.identity.account, x.identity.user):
         # The signature was verified for another owner of this key, or by the authenticator of a plugin.
         raise IamError("AccessDenied", "Only the access key of an account or a user can request a session.")
-    expires = min(expires, parent.identity.expires or expires)
+    if parent.identity.expires:  # a session ends with its key at the latest
+        expires = min(expires, parent.identity.expires)
     # The clock may be behind that of the last restore, and older sessions are refused.
     claims = claims._replace(issued=max(claims.issued, await x.services.metadata.last_restore()))
     key = token_key(parent.secret, store_id, parent.seq)
@@ -146,7 +148,8 @@ def _policy(call: Call) -> str:
             "MalformedPolicyDocument", "The policy contains an escape sequence that is not a valid character."
         ) from None
     policy = compact(_adapted_policy(read_root(policy.encode())))
-    if (dialect := call.x.services.dialect) is None:
+    dialect = call.x.services.dialect
+    if dialect is None:
         check_user_policy(policy)
     else:
         read_user_policy(policy, "name", dialect=dialect)
@@ -159,7 +162,8 @@ def _policy_arns(call: Call) -> list[str]:
     Raises IamError ValidationError for another form, because ignoring it would give all permissions.
     """
     arns = call.listed("PolicyArns", "arn")
-    if len(arns) < sum(name.startswith("PolicyArn") for name, value in call.parameters.items() if value):
+    given = [name for name, value in call.parameters.items() if name.startswith("PolicyArn") and value]
+    if len(arns) < len(given):
         raise IamError("ValidationError", "PolicyArns must be PolicyArns.member.1.arn, .2.arn and so on.")
     return arns
 
@@ -174,7 +178,9 @@ async def _managed_policies(call: Call) -> tuple[str, ...]:
     items = []
     for arn in arns:
         policy = await policy_with_arn(call, arn)
-        if policy is None or not (account.is_administrator or isinstance(policy, BuiltInPolicy)):
+        # Custom policies belong to the root account. Other accounts have only the built-in policies.
+        may_use = account.is_administrator or isinstance(policy, BuiltInPolicy)
+        if policy is None or not may_use:
             raise IamError("MalformedPolicyDocument", f"Policy {arn[:256]} does not exist in this account.")
         items.append(policy.attachment(account.number))
     return tuple(items)

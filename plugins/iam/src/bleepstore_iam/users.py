@@ -58,7 +58,7 @@ async def update_user(call: Call) -> None:
     user = await call.change(UserRecord)
     await call.rename(user)
     for key in user.keys:
-        call.put_body(key_document(key.id), user.name.encode())
+        call.put_body(key_document(key.id), user.name.encode())  # also ends the key's sessions
 
 
 async def delete_user(call: Call) -> None:
@@ -79,11 +79,11 @@ async def purge_user(call: Call) -> None:
 
 
 async def disable_user(call: Call) -> None:
-    """DisableUser: its keys keep their own status, and their sessions end for good."""
+    """DisableUser: its keys keep their own status, and their sessions end permanently."""
     user = await call.change(UserRecord)
     user.disabled = True
     for key in user.keys:
-        call.put_body(key_document(key.id), user.name.encode())
+        call.put_body(key_document(key.id), user.name.encode())  # each write ends the key's sessions
 
 
 async def enable_user(call: Call) -> None:

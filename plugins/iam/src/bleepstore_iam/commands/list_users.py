@@ -163,8 +163,9 @@ def _rights(user: Element, grants: _Grants) -> Iterator[str]:
     for arn, name in sorted(
         (text(item, "{*}PolicyArn"), text(item, "{*}PolicyName")) for item in grants.attached
     ):
-        # An own policy can have the name of a policy that every server has. The ARN shows the difference.
-        yield arn if MANAGED_ARN + name in MANAGED and arn not in MANAGED else name
+        # A custom policy can have the name of a built-in policy. The ARN shows the difference.
+        is_ambiguous = MANAGED_ARN + name in MANAGED and arn not in MANAGED
+        yield arn if is_ambiguous else name
     for name, document in sorted(grants.inline.items()):
         yield _inline_rights(name, document)
     for name in sorted(grants.groups, key=str.lower):
@@ -172,10 +173,13 @@ def _rights(user: Element, grants: _Grants) -> Iterator[str]:
 
 
 def _inline_rights(policy_name: str, document: str) -> str:
-    if (rights := granted_rights(policy_name)) is not None:
+    rights = granted_rights(policy_name)
+    if rights is not None:
         return rights
-    if document and _lacks_end_of_folder(policy_name) and (given := rights_in(unquote(document))):
-        return ",".join(given)
+    if document and _lacks_end_of_folder(policy_name):
+        given = rights_in(unquote(document))
+        if given:
+            return ",".join(given)
     return policy_name.replace("@", ":")
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from argparse import ArgumentParser, Namespace
+from typing import NamedTuple
 
 from bleepstore.client.blocking import BlockingClient, Refusal, text
 from bleepstore.terminal import add_json_option, print_error, print_outcome
@@ -11,11 +12,24 @@ RETURNS = (
     "came from the setting `users`: if it is still listed there, remove it, or the server will recreate it "
     "at the next startup"
 )
+
+
+class _Part(NamedTuple):
+    """How one kind of a user's parts is listed and removed."""
+
+    list_action: str
+    list_element: str
+    id_path: str
+    """The path of the id in a member of the list. Empty if the member's text is the id."""
+    remove_action: str
+    id_parameter: str
+
+
 _PARTS = (
-    ("ListAccessKeys", "AccessKeyMetadata", "{*}AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
-    ("ListAttachedUserPolicies", "AttachedPolicies", "{*}PolicyArn", "DetachUserPolicy", "PolicyArn"),
-    ("ListUserPolicies", "PolicyNames", "", "DeleteUserPolicy", "PolicyName"),
-    ("ListGroupsForUser", "Groups", "{*}GroupName", "RemoveUserFromGroup", "GroupName"),
+    _Part("ListAccessKeys", "AccessKeyMetadata", "{*}AccessKeyId", "DeleteAccessKey", "AccessKeyId"),
+    _Part("ListAttachedUserPolicies", "AttachedPolicies", "{*}PolicyArn", "DetachUserPolicy", "PolicyArn"),
+    _Part("ListUserPolicies", "PolicyNames", "", "DeleteUserPolicy", "PolicyName"),
+    _Part("ListGroupsForUser", "Groups", "{*}GroupName", "RemoveUserFromGroup", "GroupName"),
 )
 """IAM deletes only users without keys, policies and groups. These actions list and remove them."""
 
@@ -26,7 +40,7 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(server: BlockingClient, options: Namespace) -> None:
-    configured = configured_keys(server, options.name)
+    configured = configured_keys(server, options.name)  # first, because the removal deletes the keys
     remove_user(server, options.name)
     if configured:
         print_error(f"{options.name} {RETURNS}")
@@ -43,7 +57,8 @@ def configured_keys(server: BlockingClient, name: str) -> list[str]:
 
 
 def remove_user(server: BlockingClient, name: str) -> None:
-    for listing, element, path, removal, parameter in _PARTS:
-        for part in server.iam_members(listing, element, UserName=name):
-            server.iam(removal, UserName=name, **{parameter: text(part, path) if path else part.text or ""})
+    for part in _PARTS:
+        for member in server.iam_members(part.list_action, part.list_element, UserName=name):
+            member_id = text(member, part.id_path) if part.id_path else member.text
+            server.iam(part.remove_action, UserName=name, **{part.id_parameter: member_id or ""})
     server.iam("DeleteUser", UserName=name)

@@ -73,13 +73,17 @@ def _unknown(rights: str, cause: str = "") -> CommandFailed:
 
 def grant_call(server: BlockingClient, rights: str) -> tuple[str, dict[str, str]]:
     """The IAM action and parameters that give a user these rights. Raises CommandFailed."""
-    if (arn := managed_arn(server, rights)) is not None:
+    arn = managed_arn(server, rights)
+    if arn is not None:
         return "AttachUserPolicy", {"PolicyArn": arn}
     return call_to_grant(*_parsed(rights))
 
 
 def managed_arn(server: BlockingClient, rights: str) -> str | None:
-    """The ARN of a managed policy; ``None`` for rights in a place. Policies of every server come first."""
+    """The ARN of the managed policy that ``rights`` names, or ``None`` if it names a bucket or a folder.
+
+    A built-in policy has precedence over a custom policy with the same name.
+    """
     if ":" in rights:
         return rights if rights.startswith("arn:") else None
     if MANAGED_ARN + rights in MANAGED:
@@ -93,7 +97,14 @@ def managed_arn(server: BlockingClient, rights: str) -> str | None:
 def limiting_policy(rights: Sequence[str], file: str | None) -> str | None:
     """The policy of a key or a session, if it has one. Raises CommandFailed, OSError."""
     if file is None:
-        return document(*(item for one in rights for item in statements(*_parsed(one)))) if rights else None
+        if not rights:
+            return None
+        allowed = []
+        for grant in rights:
+            name, place = _parsed(grant)
+            allowed += statements(name, place)
+        return document(*allowed)
+
     # Standard input is for the secret key.
     policy = read_text(f"./{file}" if file == STANDARD_INPUT else file)
     try:

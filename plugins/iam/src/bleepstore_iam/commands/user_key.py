@@ -68,7 +68,9 @@ def _create(server: BlockingClient, options: Namespace) -> None:
                 ":BUCKET/FOLDER/); to give a key other permissions, use --policy FILE"
             )
     policy = limiting_policy(options.rights, options.policy)
-    requested = requested_key(options) | ({} if policy is None else {"PolicyDocument": policy})
+    requested = requested_key(options)
+    if policy is not None:
+        requested["PolicyDocument"] = policy
     keys = create_key(server, options.name, requested)
     print_keys(keys, server, as_json=options.json)
     note_places(server, options, ["key", options.name], ["key", options.name, f"--remove={keys.access_key}"])

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
-from typing import Any
 
 from bleepstore.auth.users.built_in_policies import document
 from bleepstore.client.blocking import BlockingClient, Refusal, text
@@ -86,10 +85,10 @@ def run(server: BlockingClient, options: Namespace) -> None:
 def _policies(server: BlockingClient, options: Namespace) -> dict[str, str]:
     """The parameters of AssumeRole for ``--rights`` and ``--policy``."""
     arns = {rights: managed_arn(server, rights) for rights in options.rights}
-    parameters = {
-        f"PolicyArns.member.{number}.arn": arn for number, arn in enumerate(filter(None, arns.values()), 1)
-    }
-    policy = limiting_policy([rights for rights, arn in arns.items() if arn is None], options.policy)
+    managed = [arn for arn in arns.values() if arn]
+    inline = [rights for rights, arn in arns.items() if arn is None]
+    parameters = {f"PolicyArns.member.{number}.arn": arn for number, arn in enumerate(managed, 1)}
+    policy = limiting_policy(inline, options.policy)
     if policy is not None:
         parameters["Policy"] = _shortened(policy) if options.rights else policy
     return parameters
@@ -100,15 +99,21 @@ def _shortened(policy: str) -> str:
 
     Statements that differ only in their resources, or only in ``s3:prefix``, become one.
     """
-    merged: dict[str, dict[str, Any]] = {}
+    kept_statements = []
+    merged_values: dict[str, list[str]] = {}  # by the JSON of a statement without these values
     for statement in json.loads(policy)["Statement"]:
-        tests = [test for test in statement.get("Condition", {}).values() if "s3:prefix" in test]
-        holder, name = (tests[0], "s3:prefix") if tests else (statement, "Resource")
-        values, holder[name] = holder[name], []
-        kept = merged.setdefault(json.dumps(statement), {"statement": statement, "values": holder[name]})
-        kept["values"] += [
-            value
-            for value in ([values] if isinstance(values, str) else values)
-            if value not in kept["values"]
-        ]
-    return document(*(kept["statement"] for kept in merged.values()))
+        prefix_tests = [test for test in statement.get("Condition", {}).values() if "s3:prefix" in test]
+        holder = prefix_tests[0] if prefix_tests else statement
+        name = "s3:prefix" if prefix_tests else "Resource"
+        values = holder[name]
+        if isinstance(values, str):
+            values = [values]
+
+        holder[name] = []
+        template = json.dumps(statement)
+        if template not in merged_values:
+            kept_statements.append(statement)
+            merged_values[template] = holder[name]  # the statement's own list, which is filled below
+        merged = merged_values[template]
+        merged += [value for value in values if value not in merged]
+    return document(*kept_statements)
