@@ -35,7 +35,8 @@ class BatchedCalls(Generic[T, R]):
         return future
 
     def _begin(self) -> None:
-        wanted, self._wanted = self._wanted, []
+        wanted = self._wanted
+        self._wanted = []
         loop = asyncio.get_running_loop()
         for at in range(0, len(wanted), BATCH_SIZE):
             items, futures = zip(*wanted[at : at + BATCH_SIZE], strict=True)

@@ -110,7 +110,8 @@ def meaning(setting: Setting, document: bytes | None) -> object:
         if setting.query in ("lifecycle", "notification"):  # the store gives an id to each rule without one
             for rule in root:
                 rule[:] = [child for child in rule if _name(child).lower() != "id"]
-        return (_other_grants(root) if setting is ACL else _content(root)) or None
+        content = _other_grants(root) if setting is ACL else _content(root)
+        return content or None
     except (ValueError, LookupError, ParseError):  # LookupError: an unknown encoding
         return None
     except RecursionError:  # the store refuses it, which is reported
@@ -132,16 +133,16 @@ def _content(element: Element) -> str:
 def _other_grants(policy: Element) -> list[str]:
     """The grants of an ACL that are not for its owner."""
     owner = policy.findtext("{*}Owner/{*}ID") or ""
-    grants = policy.iterfind("{*}AccessControlList/{*}Grant")
-    return sorted(
-        _content(grant)
-        for grant in grants
-        if (grant.findtext("{*}Grantee/{*}URI") or grant.findtext("{*}Grantee/{*}ID") or owner) != owner
-    )
+    others = []
+    for grant in policy.iterfind("{*}AccessControlList/{*}Grant"):
+        grantee = grant.findtext("{*}Grantee/{*}URI") or grant.findtext("{*}Grantee/{*}ID")
+        if grantee and grantee != owner:
+            others.append(_content(grant))
+    return sorted(others)
 
 
 def renamed(setting: Setting, document: bytes, old: str, new: str) -> bytes:
-    """The document for a bucket with another name."""
+    """The document for a bucket with a different name. Only policies are changed."""
     if setting is not POLICY:
         return document
     return re.sub(rf'(?<=arn:aws:s3:::){re.escape(old)}(?=["/*])'.encode(), new.encode(), document)

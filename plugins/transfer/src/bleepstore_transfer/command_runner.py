@@ -1,4 +1,4 @@
-"""What ``import``, ``export`` and ``rescan`` have in common: options, progress and signals."""
+"""The options, progress line and signal handling that ``import``, ``export`` and ``rescan`` share."""
 
 from __future__ import annotations
 
@@ -50,7 +50,8 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
 
     ``copies`` adds those for commands that copy objects. These commands call ``merge_prefixes``.
     """
-    kind, name = (address, "BUCKET[/PREFIX]") if copies else (whole_bucket, "BUCKET")
+    kind = address if copies else whole_bucket
+    name = "BUCKET[/PREFIX]" if copies else "BUCKET"
     text = "only this bucket (repeatable)"
     parser.add_argument("--bucket", action="append", type=kind, default=[], metavar=name, help=text)
     parser.add_argument(

@@ -52,7 +52,7 @@ class EndpointSource(Source):
             answer = await self._endpoint.call(client.list_buckets)
         except Failed as error:
             raise CommandFailed(f"{self._place}: {error}") from error
-        return [(found["Name"], found["Name"]) for found in answer.get("Buckets", ())]
+        return [(entry["Name"], entry["Name"]) for entry in answer.get("Buckets", ())]
 
     async def buckets(self, only: Collection[str]) -> AsyncIterator[str]:
         for _, name in await self._buckets():
@@ -60,20 +60,20 @@ class EndpointSource(Source):
                 yield name
 
     async def items(self, only: Collection[str], prefix: str) -> AsyncIterator[Item]:
-        for there, bucket in await self._buckets():
+        for source_bucket, bucket in await self._buckets():
             if is_selected(bucket, list(only), self._report, INTO_HINT):
                 try:
-                    async for item in self._objects(there, bucket, prefix):
+                    async for item in self._objects(source_bucket, bucket, prefix):
                         yield item
                 except Failed as error:
                     raise CommandFailed(f"{self._place}: {error}") from error
 
-    async def _objects(self, there: str, bucket: str, prefix: str) -> AsyncIterator[Item]:
+    async def _objects(self, source_bucket: str, bucket: str, prefix: str) -> AsyncIterator[Item]:
         above = self._place.prefix
         more: dict[str, Any] = {}
         while True:
             page = await self._endpoint.call(
-                self._endpoint.client.list_objects_v2, Bucket=there, Prefix=above + prefix, **more
+                self._endpoint.client.list_objects_v2, Bucket=source_bucket, Prefix=above + prefix, **more
             )
             for entry in page.get("Contents", ()):
                 key = entry["Key"].removeprefix(above)
@@ -87,7 +87,7 @@ class EndpointSource(Source):
                     size=entry["Size"],
                     modified=int(entry["LastModified"].timestamp() * 1000),
                     etag=entry.get("ETag", "").strip('"'),
-                    place=there,
+                    place=source_bucket,
                 )
             if not page.get("IsTruncated"):
                 return
@@ -155,26 +155,26 @@ class EndpointSource(Source):
 
     async def _pieces(self, body: Any, size: int, at: dict[str, str]) -> AsyncGenerator[bytes, None]:
         """Yield the bytes. If the connection breaks and the ETag is known, request the rest."""
-        passed = 0
-        left = RETRIES if "IfMatch" in at else 0
+        received = 0
+        retries_left = RETRIES if "IfMatch" in at else 0
         while True:
             try:
                 while piece := await self._endpoint.call(body.read, amt=PIECE):
-                    passed += len(piece)
+                    received += len(piece)
                     yield piece
                 return
             except Failed as error:
-                if not left or not passed < size:
+                if not retries_left or received >= size:
                     raise ObjectFault(str(error), answered=False) from error
-                left -= 1
+                retries_left -= 1
             finally:
                 with contextlib.suppress(Exception):
                     body.close()
             answer = await self._endpoint.call(
-                self._endpoint.client.get_object, **at, Range=f"bytes={passed}-"
+                self._endpoint.client.get_object, **at, Range=f"bytes={received}-"
             )
             body = answer["Body"]
-            if passed and not answer.get("ContentRange", "").startswith(f"bytes {passed}-"):
+            if received and not answer.get("ContentRange", "").startswith(f"bytes {received}-"):
                 body.close()
                 raise ObjectFault("the download broke off, and the source ignored the range that resumes it")
 

@@ -69,11 +69,11 @@ class EndpointTarget(Target):
             return
         if self._dry_run:
             return
-        where = {"CreateBucketConfiguration": {"LocationConstraint": self._endpoint.region}}
+        location = {}
+        if self._endpoint.region != "us-east-1":
+            location["CreateBucketConfiguration"] = {"LocationConstraint": self._endpoint.region}
         try:
-            await self._endpoint.call(
-                client.create_bucket, Bucket=name, **({} if self._endpoint.region == "us-east-1" else where)
-            )
+            await self._endpoint.call(client.create_bucket, Bucket=name, **location)
         except Failed as error:
             raise CommandFailed(f"s3://{name}: {error}") from error
 
@@ -81,21 +81,25 @@ class EndpointTarget(Target):
         return {"Bucket": self._place.bucket or bucket.name, "Key": self._place.prefix + row.key}
 
     async def state(self, bucket: BucketRecord, row: ObjectRecord) -> State:
-        """Compare size and ETag. If an ETag is not an MD5, the object there must be newer instead."""
+        """Compare size and ETag. If an ETag is not an MD5, the target's object must not be older instead."""
         try:
-            found = await self._endpoint.call(self._endpoint.client.head_object, **self._at(bucket, row))
+            head = await self._endpoint.call(self._endpoint.client.head_object, **self._at(bucket, row))
         except Failed as error:
-            if error.code in ABSENT or (self._dry_run and error.code == "NoSuchBucket"):
+            lacks_bucket = self._dry_run and error.code == "NoSuchBucket"  # a dry run does not create it
+            if error.code in ABSENT or lacks_bucket:
                 return State.ABSENT
             raise
-        etag = found.get("ETag", "").strip('"')
-        if found["ContentLength"] != row.size:
+
+        etag = head.get("ETag", "").strip('"')
+        if head["ContentLength"] != row.size:
             return State.OTHER
         if etag == row.etag:
             return State.SAME
-        digests = MD5.fullmatch(etag) and MD5.fullmatch(comparable_etag(row)) and not is_opaque(found)
-        younger = found["LastModified"].timestamp() * 1000 + 999 >= row.modified
-        return State.SAME if younger and not digests else State.OTHER
+
+        are_both_md5 = MD5.fullmatch(etag) and MD5.fullmatch(comparable_etag(row)) and not is_opaque(head)
+        # Last-Modified has only whole seconds.
+        is_older = head["LastModified"].timestamp() * 1000 + 999 < row.modified
+        return State.OTHER if are_both_md5 or is_older else State.SAME
 
     async def put(self, bucket: BucketRecord, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
         """Upload an object. The server compares the bytes with their digests. Raises Failed."""
@@ -185,7 +189,8 @@ class EndpointTarget(Target):
                 # The reply has no checksum, so the server accepts the algorithm but does not compute it.
                 self._refused.add(name)
                 await call(client.abort_multipart_upload, **upload)
-                upload, summed = await begin(), None
+                upload = await begin()
+                summed = None
                 await send(body)
                 return
             parts.append({"PartNumber": number, "ETag": answer["ETag"], **known})

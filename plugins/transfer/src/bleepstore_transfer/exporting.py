@@ -63,7 +63,8 @@ def configure(parser: ArgumentParser) -> None:
 
 def _arrange(options: Namespace) -> None:
     if options.directory is not None and re.match(r"[a-z][a-z0-9]*://", options.directory):
-        options.directory, options.url = None, options.directory
+        options.url = options.directory
+        options.directory = None
     refuse_path_of_target(options.directory)
 
 
@@ -93,12 +94,14 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
         raise CommandFailed(f"{services.directory}: is a metadata-only backup: export from its store")
     warn_of_live_objects(services)
     buckets = [bucket async for bucket in all_buckets(services, options.bucket)]
-    if missing := sorted(set(options.bucket) - {bucket.name for bucket in buckets}):
+    missing = sorted(set(options.bucket) - {bucket.name for bucket in buckets})
+    if missing:
         hint = "; to export a snapshot, fork it first" if "@" in missing[0] else ""
         raise CommandFailed(f"--bucket {missing[0]}: this bucket does not exist{hint}")
     target = _target(options, services, len(buckets))
     await check_export(options, services, [bucket.name for bucket in buckets])
-    if options.prefix and _is_backup(options, services) and not await _has_prefix(options, services, buckets):
+    searches_backup = options.prefix and _is_backup(options, services)
+    if searches_backup and not await _has_prefix(options, services, buckets):
         hint = ": `bleepstore backups find` searches all backups" if options.url else ""
         for name in options.bucket or ["*"]:
             report.add_finding("not found", name, options.prefix, f"the backup has no such key{hint}")
@@ -123,7 +126,9 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
     await _report_hidden(options, services, buckets, report)
     if services.objects.is_watched or served_cloud(services.storage) is not None:
         await _report_unscanned(options, services, report)
-    elif (gateway := gateway_of(services)) is not None:
+        return
+    gateway = gateway_of(services)
+    if gateway is not None:
         await _warn_of_unimported(options, services, gateway.storage, report)
 
 
@@ -179,13 +184,17 @@ async def _report_hidden(
     options: Namespace, services: Services, buckets: Sequence[BucketRecord], report: Report
 ) -> None:
     """Name the snapshots of the exported buckets, and the forks that are still being copied."""
-    if (reads := services.metadata.copy_reads) is None:
+    reads = services.metadata.copy_reads
+    if reads is None:
         return
     for bucket in buckets:
-        if count := len(await reads.snapshots(bucket)):
+        count = len(await reads.snapshots(bucket))
+        if count:
             text = f"{count:,} {'is' if count == 1 else 'are'} not exported: to export one, fork it first"
             report.add_note("snapshots", bucket.name, "", text, number=count, snapshots=count)
-    for copy in () if options.bucket else await reads.unfinished():
+    if options.bucket:
+        return
+    for copy in await reads.unfinished():
         if copy.state == "copying" and copy.origin.kind == "fork":
             text = "not exported, because it is still being copied"
             report.add_note("unfinished forks", copy.origin.name, "", text)
@@ -245,11 +254,11 @@ async def _report_unscanned(options: Namespace, services: Services, report: Repo
     findings = _Unreachable(report, serves_folder=services.objects.is_watched)
     upstream = upstream_of(services, gateway, findings, options.bucket)
     async for name in upstream.buckets():
-        async for found in upstream.objects(name, options.prefix):
+        async for listed in upstream.objects(name, options.prefix):
             with suppress(MetadataDamaged):  # the export has reported it
-                _, row = await services.metadata.object(name, found.key)
-                if row is None or not is_same(row, found):
-                    report.add_finding("unknown", name, found.key, text)
+                _, row = await services.metadata.object(name, listed.key)
+                if row is None or not is_same(row, listed):
+                    report.add_finding("unknown", name, listed.key, text)
 
 
 class _Unreachable:
@@ -333,8 +342,10 @@ class Export:
                 row = await self._copy(bucket, row)
                 self._report.count("exported")
             self._breaker.succeeded()
-            if self._verify and (fault := await fault_of(row, self._target.read(bucket, row), self._report)):
-                self._report.add_finding("damaged", bucket.name, row.key, f"in the copy, {fault}")
+            if self._verify:
+                fault = await fault_of(row, self._target.read(bucket, row), self._report)
+                if fault:
+                    self._report.add_finding("damaged", bucket.name, row.key, f"in the copy, {fault}")
         except ObjectFault as error:
             if not error.answered:
                 self._breaker.failed(error)
@@ -349,15 +360,14 @@ class Export:
         try:
             await self._put(bucket, row)
         except CHANGED:
-            now = await self._services.objects.renew(bucket, row)
-            if now is None:
+            renewed = await self._services.objects.renew(bucket, row)
+            if renewed is None:
                 raise
-            row = now
+            row = renewed
             await self._put(bucket, row)
         return row
 
     async def _put(self, bucket: BucketRecord, row: ObjectRecord) -> None:
-        async with aclosing(
-            verified(row, stored_pieces(self._services, bucket, row), self._report)
-        ) as pieces:
+        stored = stored_pieces(self._services, bucket, row)
+        async with aclosing(verified(row, stored, self._report)) as pieces:
             await self._target.put(bucket, row, pieces)

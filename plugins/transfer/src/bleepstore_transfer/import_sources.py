@@ -78,7 +78,8 @@ def attributes_of(
 ) -> Attributes:
     """The attributes to store for an item. Raises ValueError if no PUT request could have set them."""
     kept = {name: headers[name] for name in SYSTEM_HEADERS if headers.get(name)}
-    if not (all(map(_is_sendable, kept.values())) and all(map(_NAME.fullmatch, metadata))):
+    has_valid_headers = all(_is_sendable(value) for value in kept.values())
+    if not has_valid_headers or not all(_NAME.fullmatch(name) for name in metadata):
         raise ValueError("headers or metadata that are not valid in a request")
     if sum(len(name) + len(value.encode()) for name, value in metadata.items()) > MAX_METADATA_BYTES:
         raise ValueError(f"more than {MAX_METADATA_BYTES} bytes of user metadata")

@@ -77,9 +77,12 @@ def _arrange(options: Namespace) -> None:
     word: str | None = options.directory
     if word is None or options.source is not None:
         return
-    is_source = word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word))
-    has_option = options.config is not None
-    if (is_source and (has_option or options.is_store_configured())) or (has_option and options.into):
+    cannot_be_store = word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word))
+    if options.config is not None:
+        is_source = cannot_be_store or options.into  # --into needs a SOURCE
+    else:
+        is_source = cannot_be_store and options.is_store_configured()
+    if is_source:
         options.directory = None
         options.source = word
 
@@ -91,7 +94,8 @@ def run(options: Namespace) -> int:
     preview = partial(_preview, options)
     if options.source is not None and not _is_from_server(options):
         remedy = "upload files with `aws s3 sync`, or import from a running server with s3://"
-        if reason := system.not_on_windows("import from a folder or a MinIO volume", remedy):
+        reason = system.not_on_windows("import from a folder or a MinIO volume", remedy)
+        if reason:
             raise CommandFailed(reason)
         try:
             source = open_source(options)
@@ -102,19 +106,23 @@ def run(options: Namespace) -> int:
         if source is None:
             _check_tree_source(options)
         else:
-            work = preview = partial(_import_from_plugin, options, source)
+            work = partial(_import_from_plugin, options, source)
+            preview = work
             if source.dialect is not None:
                 options.settings = for_new_store(options.settings, source.dialect)
                 options.open_store = partial(options.open_store, settings=options.settings)
+
     database = missing_database(options.settings)
-    adopts = options.source is None and not options.claim
-    if database is not None and adopts and local_objects(options.settings) is not None:
-        raise CommandFailed(f"{database}: {NO_STORE}; {NEEDS_SOURCE}")
-    if database is not None and options.dry_run and options.source is not None:
-        print_error(f"{database.parent} has no store yet: the import would create one")
-        return asyncio.run(run_on_store(options, nullcontext, preview))
-    if database is not None and not options.dry_run:
-        check_writable(options.settings)
+    if database is not None:  # the store does not exist yet
+        adopts = options.source is None and not options.claim
+        if adopts and local_objects(options.settings) is not None:
+            raise CommandFailed(f"{database}: {NO_STORE}; {NEEDS_SOURCE}")
+        if options.dry_run and options.source is not None:
+            print_error(f"{database.parent} has no store yet: the import would create one")
+            return asyncio.run(run_on_store(options, nullcontext, preview))
+        if not options.dry_run:
+            check_writable(options.settings)
+
     claim = "forced" if options.claim and options.overwrite else options.claim
     store = partial(options.open_store, create=not options.dry_run, claim=claim, shared=not claim)
     return asyncio.run(run_on_store(options, store, work))
@@ -139,10 +147,10 @@ def _check(options: Namespace) -> None:
         raise CommandFailed(f"--into {options.into}: this is not a valid bucket name")
     if options.replica and not _is_from_server(options):
         raise CommandFailed("--replica needs another S3 server as SOURCE: s3://[BUCKET[/PREFIX]]")
-    if options.settings_too and (
-        options.source is None or (_is_from_server(options) and _place(options).prefix)
-    ):
-        raise CommandFailed(NO_SETTINGS)
+    if options.settings_too:
+        has_url_prefix = _is_from_server(options) and _place(options).prefix
+        if options.source is None or has_url_prefix:
+            raise CommandFailed(NO_SETTINGS)
 
 
 def _check_tree_source(options: Namespace) -> None:
@@ -151,7 +159,8 @@ def _check_tree_source(options: Namespace) -> None:
         raise CommandFailed(NO_SETTINGS)
     root = Path(options.source)
     store = options.directory or "DIR"
-    if options.into is None and (volume := _only_volume(root)):
+    volume = _only_volume(root) if options.into is None else None
+    if volume is not None:
         text = f"contains only a MinIO data directory: {minio_volumes.how_to_import(volume, store)}"
         raise CommandFailed(f"{root} {text}")
     _check_tree(root, store)
@@ -162,7 +171,7 @@ def _check_tree_source(options: Namespace) -> None:
 def _only_volume(root: Path) -> Path | None:
     """The only folder in ``root``, if it is a volume of MinIO, as ``data`` is in ``/bitnami/minio``."""
     with suppress(OSError):
-        folders = (one for one in root.iterdir() if is_bucket_name(one.name) and one.is_dir())
+        folders = (path for path in root.iterdir() if is_bucket_name(path.name) and path.is_dir())
         match list(islice(folders, 2)):
             case [only] if (only / ".minio.sys").is_dir():
                 return only
@@ -282,8 +291,8 @@ async def _adopt_all(options: Namespace, upstream: Upstream, report: Report) -> 
     async def sizes(silent: Report) -> AsyncIterator[int]:
         listing = upstream_of(services, upstream.gateway, silent, options.bucket)
         async for name in listing.buckets():
-            async for found in listing.objects(name, options.prefix):
-                yield found.size if options.verify else 0
+            async for listed in listing.objects(name, options.prefix):
+                yield listed.size if options.verify else 0
 
     async with counting(report, sizes):
         async for name in upstream.buckets():
@@ -341,24 +350,30 @@ def _place(options: Namespace) -> s3_endpoint.BucketPrefix:
 
 
 async def _adopt(
-    options: Namespace, upstream: Upstream, report: Report, bucket: BucketRecord | None, found: UpstreamObject
+    options: Namespace,
+    upstream: Upstream,
+    report: Report,
+    bucket: BucketRecord | None,
+    listed: UpstreamObject,
 ) -> None:
     """Add metadata for one object in the cloud, if it has none."""
-    key = found.key
+    key = listed.key
     row = await upstream.row(bucket, key)
-    if row is not None and is_same(row, found):
+    if row is not None and is_same(row, listed):
         report.count("here already")
     elif row is not None and not options.overwrite:
         remedy = "update the store with --overwrite or `bleepstore rescan --fix`"
-        report.add_finding("changed", found.bucket, key, f"{upstream.place} has a different object: {remedy}")
+        text = f"{upstream.place} has a different object: {remedy}"
+        report.add_finding("changed", listed.bucket, key, text)
         return
     elif options.dry_run or bucket is None:
         report.count("to import")
         return
-    elif await upstream.update_row(bucket, found.name, key, row):
-        gone = await upstream.row(bucket, key) is None
-        report.count("deleted during the import" if gone else "imported")
     else:
-        return
+        is_updated = await upstream.update_row(bucket, listed.name, key, row)
+        if not is_updated:
+            return
+        is_deleted = await upstream.row(bucket, key) is None
+        report.count("deleted during the import" if is_deleted else "imported")
     if options.verify and bucket is not None:
         await verify_stored(upstream.services, bucket, key, report)

@@ -63,7 +63,8 @@ class ItemBody(ServerBody):
             self._progress.moved += len(piece)
             yield piece
         opened = self._opened
-        if fault := self.digests.mismatch(self.length or 0, opened.etag, opened.attributes.checksum):
+        fault = self.digests.mismatch(self.length or 0, opened.etag, opened.attributes.checksum)
+        if fault:
             raise VerificationFailed(f"{fault}: not imported")
 
 
@@ -92,7 +93,9 @@ class Importer:
         self._report.progress.objects += 1
         if not is_reachable(self._services.dialect, item.bucket, item.key, self._report):
             return
-        row = None if bucket is None else (await self._services.metadata.object(bucket.name, item.key))[1]
+        row = None
+        if bucket is not None:  # a dry run does not create a missing bucket
+            _, row = await self._services.metadata.object(bucket.name, item.key)
         try:
             is_here = row is not None and await self._is_imported(row, item)
         except ObjectFault as error:
@@ -171,7 +174,9 @@ class Importer:
         return None
 
     def _condition(self, bucket: BucketRecord, replica: Replica | None) -> Condition:
-        return Condition(if_none_match=not self._overwrite and replica is None)
+        # A replica is added to the versions of its key, and replaces none of them.
+        key_must_be_free = not self._overwrite and replica is None
+        return Condition(if_none_match=key_must_be_free)
 
     async def _store(
         self,
@@ -194,8 +199,10 @@ class Importer:
         # cluster with such nodes, no bucket has versioning.
         versioned = VERSIONING in bucket.documents
         modified = max(item.modified, 0)
-        if versioned and (received.encryption is not None or not item.size or modified > services.clock()):
-            await self._record_write_times()  # otherwise the name of the blob shows the time
+        if versioned:
+            blob_name_shows_time = received.encryption is None and item.size and modified <= services.clock()
+            if not blob_name_shows_time:
+                await self._record_write_times()
         await received.commit(
             CommitObject(
                 id=services.new_id(),

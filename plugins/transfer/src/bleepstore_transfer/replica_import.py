@@ -62,8 +62,9 @@ async def import_replicas(
     names = [name async for name in source.buckets(options.bucket)]
     for name in names:  # before anything is changed
         await _check_versioning(services, await services.metadata.bucket(name))
-    for name in () if options.prefix else names:
-        await importer.bucket(name)
+    if not options.prefix:
+        for name in names:
+            await importer.bucket(name)
 
     async def sizes(silent: Report) -> AsyncIterator[int]:
         counted = VersionSource(Endpoint(options), place, options.into, silent)
@@ -117,7 +118,8 @@ class ReplicaImporter(Importer):
 
     async def import_key(self, items: Sequence[Item]) -> None:
         """Add the versions of a key that this store lacks, the oldest first."""
-        bucket, report = await self.bucket(items[0].bucket), self._report
+        bucket = await self.bucket(items[0].bucket)
+        report = self._report
         report.progress.objects += len(items)
         if not is_reachable(self._services.dialect, items[0].bucket, items[0].key, report):
             return

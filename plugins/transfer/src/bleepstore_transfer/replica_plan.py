@@ -46,14 +46,19 @@ def plan(items: Sequence[Item], history: KeyHistory, originals: Mapping[Item, st
     ``items`` has all its versions, the oldest first. ``originals`` has the ids in their metadata.
     """
     steps = []
-    oldest_above = None
-    for step in reversed(list(_compare(items, history, originals))):
-        if step.replica and step.item.marker and oldest_above and oldest_above <= step.replica.modified:
+    oldest_above = None  # the date of the nearest original whose copy is above the current item
+    newest_first = reversed(list(_compare(items, history, originals)))
+    for step in newest_first:
+        new_marker = step.replica if step.item.marker else None
+        would_hide_original = new_marker and oldest_above and oldest_above <= new_marker.modified
+        if would_hide_original:
             # It may be a marker of this store that arrived late, and has no entry in the ledger.
             steps.append(Step(step.item, SUPERSEDED))
         else:
             steps.append(step)
-        original = history.versions.get(history.copies.get(step.item.version or "", 0))
+
+        original_seq = history.copies.get(step.item.version or "", 0)
+        original = history.versions.get(original_seq)
         if original is not None and not step.item.marker:
             oldest_above = original.modified
     return steps[::-1]
@@ -71,12 +76,12 @@ def _compare(
     imported = {version[-_DIGEST:]: version for version in by_id if version.startswith(_IMPORTED)}
     deleted = {version[-_DIGEST:] for version in history.deleted if version.startswith(_IMPORTED)}
     # The versions of an import without --replica, which can be one millisecond earlier.
-    plain = {
-        (known.etag, known.modified + lost): known.version or "null"
-        for known in history.versions.values()
-        if known.etag and not known.is_replica
-        for lost in (0, 1)
-    }
+    plain: dict[tuple[str, int], str] = {}
+    for known in history.versions.values():
+        if known.etag and not known.is_replica:
+            for date in (known.modified, known.modified + 1):
+                plain[known.etag, date] = known.version or "null"
+
     passed: set[int] = set()
     """The seqs of the versions whose copies are below the current item."""
     modified = -1
@@ -101,14 +106,13 @@ def _compare(
                 yield Step(item, HERE, existing=imported[digest])
             elif version in by_id:  # the source is a BleepStore that replicates to this one
                 yield Step(item, HERE, existing=version)
-            elif existing := plain.pop((item.etag, item.modified), None):
-                yield Step(item, HERE, existing=existing)
+            elif (item.etag, item.modified) in plain:
+                yield Step(item, HERE, existing=plain.pop((item.etag, item.modified)))
             elif digest in deleted:
                 yield Step(item, DELETED)
             else:
-                yield Step(
-                    item, NEW, Replica(version=f"{_IMPORTED}{position:07x}{digest}", modified=modified)
-                )
+                new_id = f"{_IMPORTED}{position:07x}{digest}"
+                yield Step(item, NEW, Replica(version=new_id, modified=modified))
 
 
 def _digest(item: Item) -> str:

@@ -40,7 +40,8 @@ def run(options: Namespace) -> int:
     # The section of a third party's backend can have a setting with this name and another meaning.
     cloud = options.settings.sections.get(f"storage.{backend}") if backend in CLOUDS else None
     as_bucket = getattr(cloud, "as_bucket", None)
-    store = partial(options.open_store, shared=backend == "files" or as_bucket is not None)
+    is_served = backend == "files" or as_bucket is not None
+    store = partial(options.open_store, shared=is_served)
     return asyncio.run(run_on_store(options, store, partial(_rescan, options)))
 
 

@@ -72,17 +72,16 @@ class SettingsImport:
 
         dialect = await dialect_of_server(self._options, self._endpoint)
         translator = Translator(self._options, dialect, self._services)
-        await for_each(
-            names(), lambda there: self._bucket(there, buckets[there], translator), at_once=AT_ONCE
-        )
+        await for_each(names(), lambda name: self._bucket(name, buckets[name], translator), at_once=AT_ONCE)
 
     async def finish(self) -> None:
         """Set lifecycle rules, policies and the others, which must not act on an unfinished import."""
         for bucket, setting, translation in self._later:
             await self._store.copy(bucket, setting, translation)
 
-    async def _bucket(self, there: str, bucket: str, translator: Translator) -> None:
-        options, documents = self._options, await self._read(there, bucket)
+    async def _bucket(self, source_bucket: str, bucket: str, translator: Translator) -> None:
+        options = self._options
+        documents = await self._read(source_bucket, bucket)
         if options.replica:
             documents.pop(VERSIONING, None)  # replicas need it
         elif VERSIONING in documents:
@@ -93,23 +92,25 @@ class SettingsImport:
             await find_bucket(self._services, bucket, make=True, documents=versioning)
         omitted: dict[str, list[str]] = {}
         for setting, document in documents.items():
-            document = renamed(setting, document, there, bucket)
+            document = renamed(setting, document, source_bucket, bucket)
             translation = (
                 translator.translate(setting, document) if setting.is_portable else Translation(document)
             )
-            if reason := await self._import(bucket, setting, translation):
+            reason = await self._import(bucket, setting, translation)
+            if reason:
                 omitted.setdefault(reason, []).append(setting.name)
         for reason, names in omitted.items():
             self._report.add_omission(bucket, names, reason)
 
-    async def _read(self, there: str, bucket: str) -> dict[Setting, bytes]:
+    async def _read(self, source_bucket: str, bucket: str) -> dict[Setting, bytes]:
         """The documents that are set at the source."""
         documents = {}
         unknown = list[str]()
         problem = ""
         for setting in self._source.known:
             try:
-                if document := await self._source.read(there, setting):
+                document = await self._source.read(source_bucket, setting)
+                if document:
                     documents[setting] = document
             except Failed as error:
                 if not error.answered:
@@ -118,16 +119,18 @@ class SettingsImport:
                     break
                 unknown.append(setting.name)
                 problem = "the credentials are not allowed to read them"
-        # Keys that were given each right by name for an earlier release lack the one for the default class.
-        if unknown and unknown != [DEFAULT_CLASS.name] and self._options.settings_too:
+        # A policy that lists each action of an earlier release does not allow reading the default class.
+        lacks_only_default_class = unknown == [DEFAULT_CLASS.name]
+        if unknown and self._options.settings_too and not lacks_only_default_class:
             self._report.add_finding("unreadable", bucket, "", f"{', '.join(unknown)}: {problem}")
         elif unknown:
             self._report.add_omission(bucket, unknown, f"cannot tell whether they are set: {problem}")
         return documents
 
     async def _import(self, bucket: str, setting: Setting, translation: Translation) -> str | None:
-        """Copy a setting now or later. Returns why it is left behind."""
-        options, existing = self._options, await self._store.existing(bucket, setting, translation.document)
+        """Copy a setting now or later. If it is left behind, return the reason for the report."""
+        options = self._options
+        existing = await self._store.existing(bucket, setting, translation.document)
         if translation.document is None and translation.differences and not options.settings_too:
             return "; ".join(translation.differences)
         if translation.document is None or existing == meaning(setting, translation.document):
@@ -137,8 +140,10 @@ class SettingsImport:
         if not setting.is_portable:
             return None if existing else SET_AGAIN
         if setting is OBJECT_LOCK and existing == meaning(setting, LOCK_ALONE):
+            # An interrupted import may have set this, so it does not count as the bucket's own setting.
             existing = None
-        if existing is not None and not (options.settings_too and options.overwrite):
+        may_replace = options.settings_too and options.overwrite
+        if existing is not None and not may_replace:
             return "the destination bucket has its own: --settings --overwrite replaces them"
         if not options.settings_too:
             return "--settings copies them"
@@ -147,11 +152,12 @@ class SettingsImport:
             report_differences(self._report, bucket, setting, translation)
         elif setting.is_early:
             await self._store.copy(bucket, setting, translation)
-        elif (
-            setting is not OBJECT_LOCK
-            or existing is not None
-            or await self._store.put(bucket, setting, LOCK_ALONE)
-        ):
+        elif setting is OBJECT_LOCK and existing is None:
+            # Enable object lock now, and set its default retention after the objects.
+            is_enabled = await self._store.put(bucket, setting, LOCK_ALONE)
+            if is_enabled:
+                self._later.append((bucket, setting, translation))
+        else:
             self._later.append((bucket, setting, translation))
         return None
 
@@ -224,7 +230,8 @@ def _own_client(services: Services) -> Client:
     async def no_other_paths(*_: Any) -> None:
         raise AssertionError("only buckets are requested")
 
-    services, addressing = replace(services, authenticators=(_FirstAccount(),)), Addressing(())
+    services = replace(services, authenticators=(_FirstAccount(),))
+    addressing = Addressing(())
     pipeline = Pipeline(services, services.shared[Registry].built_in_table(), addressing)
     entry = S3Entry(pipeline.answer, services, no_other_paths)
     auth = services.settings.auth

@@ -125,19 +125,20 @@ class IndexWriter:
 
     def __enter__(self) -> IndexWriter:
         """Read the existing index. Raises CommandFailed, and OSError, as when another export uses it."""
-        whole = True
+        is_last_line_complete = True
         if os.path.lexists(self._path) and not stat.S_ISREG(self._path.lstat().st_mode):
             raise CommandFailed(f"{self._path}: is not a regular file: remove it")
         self._file = _open_alone(self._path)
         try:
             for line in _lines(self._path):
-                whole = line.endswith("\n")
-                if (entry := _entry(line)) is not None:
+                is_last_line_complete = line.endswith("\n")
+                entry = _entry(line)
+                if entry is not None:
                     self._lines[hash(entry.path)] = hash(line.rstrip("\n"))
         except BaseException:
             self._file.close()
             raise
-        if not whole:
+        if not is_last_line_complete:  # otherwise the next line would be appended to it, and be invalid too
             self._file.write("\n")
         return self
 

@@ -69,8 +69,9 @@ class TreeSource(Source):
             )
 
     async def buckets(self, only: Collection[str]) -> AsyncIterator[str]:
-        found = [entry.name for entry in self._scan(self._root) if entry.is_dir(follow_symlinks=False)]
-        for name in found if self._into is None else [self._into]:
+        folders = [entry.name for entry in self._scan(self._root) if entry.is_dir(follow_symlinks=False)]
+        names = folders if self._into is None else [self._into]
+        for name in names:
             if not is_bucket_name(name) or (only and name not in only):
                 continue
             if self._into is not None or not is_data_directory(self._root / name):
@@ -78,8 +79,9 @@ class TreeSource(Source):
 
     async def items(self, only: Collection[str], prefix: str) -> AsyncIterator[Item]:
         self._seen.clear()
-        for found in (self._indexed(only, prefix), self._walked(only, prefix)):
-            while items := await asyncio.to_thread(list, islice(found, LISTED)):
+        # The index comes first, because the walk skips the files that were found in it.
+        for listing in (self._indexed(only, prefix), self._walked(only, prefix)):
+            while items := await asyncio.to_thread(list, islice(listing, LISTED)):
                 for item in items:
                     yield item
 
@@ -97,35 +99,42 @@ class TreeSource(Source):
 
     def _indexed(self, only: Collection[str], prefix: str) -> Iterator[Item]:
         base = self._root
-        mine = None
+        exported_bucket = None  # with --into, the root is the folder of one bucket in the export
         if self._into is not None:
             base = self._root.absolute().parent
-            mine = self._root.absolute().name
+            exported_bucket = self._root.absolute().name
         if not (base / INDEX).is_file():
             return
         self._is_export = True
-        of_path: dict[int, int] = {}
-        of_key: dict[int, int] = {}
+
+        # Only the last line for a path is valid, so the index is read twice.
+        last_line_of_path: dict[int, int] = {}
+        last_line_of_key: dict[int, int] = {}
         for number, entry in enumerate(tree_index.entries(base / INDEX)):
-            of_path[hash(entry.path)] = of_key[hash((entry.bucket, entry.key))] = number
+            last_line_of_path[hash(entry.path)] = number
+            last_line_of_key[hash((entry.bucket, entry.key))] = number
             if _has_system_name(entry.path):
                 place = base / entry.path
                 self._indexed_system_paths.update(map(hash, (place, *place.parents)))
+
         for number, entry in enumerate(tree_index.entries(base / INDEX)):
-            if of_path[hash(entry.path)] != number or mine not in (None, entry.bucket):
+            if last_line_of_path[hash(entry.path)] != number:
                 continue
-            if of_key[hash((entry.bucket, entry.key))] != number:
+            if exported_bucket is not None and entry.bucket != exported_bucket:
+                continue
+            if last_line_of_key[hash((entry.bucket, entry.key))] != number:
                 self._seen.add(hash(str(base / entry.path)))  # a later export saved this key in another file
                 continue
             bucket = self._into or entry.bucket
-            if not _has_path(entry) or (only and bucket not in only) or not entry.key.startswith(prefix):
+            is_requested = (not only or bucket in only) and entry.key.startswith(prefix)
+            if not _has_path(entry) or not is_requested:
                 continue
             place = base / entry.path
             try:
-                found = place.lstat()
+                status = place.lstat()
             except OSError:
                 continue  # the user deleted the file
-            if not _is_as_written(found, entry) or _leads_outside(base, place):
+            if not _is_as_written(status, entry) or _leads_outside(base, place):
                 continue  # the file changed, so it is imported without the metadata of the index
             self._seen.add(hash(str(place)))
             if is_usable(bucket, entry.key, self._report):
@@ -163,9 +172,9 @@ class TreeSource(Source):
 
     def _folder(self, bucket: str, folder: Path, prefix: str) -> Iterator[Item]:
         """Yield all files in the folder of a bucket and below."""
-        above = [folder]
-        while above:
-            for entry in self._scan(above.pop()):
+        unscanned = [folder]
+        while unscanned:
+            for entry in self._scan(unscanned.pop()):
                 relative = entry.path.removeprefix(f"{folder}/")
                 if self._is_added_by_system(relative, entry):
                     self._report.count("ignored")
@@ -174,13 +183,15 @@ class TreeSource(Source):
                         text = "skipped because only MinIO can read this folder: import from a running MinIO"
                         self._report.add_finding("unusable", bucket, relative, text)
                     else:
-                        above.append(Path(entry.path))
+                        unscanned.append(Path(entry.path))
                 elif not entry.is_file(follow_symlinks=False):
                     self._report.add_finding(
                         "unusable", bucket, relative, "skipped because it is not a regular file"
                     )
-                elif (item := self._item(bucket, relative, entry)) and item.key.startswith(prefix):
-                    yield item
+                else:
+                    item = self._item(bucket, relative, entry)
+                    if item is not None and item.key.startswith(prefix):
+                        yield item
 
     def _is_added_by_system(self, relative: str, entry: os.DirEntry[str]) -> bool:
         """Whether this is a system file that has appeared in an export."""
@@ -202,11 +213,11 @@ class TreeSource(Source):
         if not is_usable(bucket, key, self._report):
             return None
         try:
-            found = entry.stat(follow_symlinks=False)
+            status = entry.stat(follow_symlinks=False)
         except OSError as error:
             self._report.add_finding("unreadable", bucket, key, error.strerror or str(error))
             return None
-        size, modified = _state(found)
+        size, modified = _state(status)
         return Item(
             bucket=bucket,
             key=key,
@@ -214,13 +225,13 @@ class TreeSource(Source):
             modified=modified,
             etag="",
             place=entry.path,
-            replaced=found.st_ctime_ns // 1_000_000,
+            replaced=status.st_ctime_ns // 1_000_000,
         )
 
     def _scan(self, folder: Path) -> list[os.DirEntry[str]]:
         try:
-            with os.scandir(folder) as found:
-                return sorted(found, key=lambda entry: entry.name)
+            with os.scandir(folder) as entries:
+                return sorted(entries, key=lambda entry: entry.name)
         except OSError as error:
             self._report.add_finding("unreadable", str(folder), "", error.strerror or str(error))
             return []
@@ -242,22 +253,22 @@ def _leads_outside(base: Path, place: Path) -> bool:
     return any((base / parent).is_symlink() for parent in place.relative_to(base).parents)
 
 
-def _is_as_written(found: os.stat_result, entry: tree_index.Entry) -> bool:
-    return stat.S_ISREG(found.st_mode) and _state(found) == (entry.size, entry.modified)
+def _is_as_written(status: os.stat_result, entry: tree_index.Entry) -> bool:
+    return stat.S_ISREG(status.st_mode) and _state(status) == (entry.size, entry.modified)
 
 
 def _open(item: Item) -> BinaryIO:
     """Open a regular file that has not changed since it was listed. Raises OSError, ObjectFault."""
     file = os.fdopen(os.open(item.place, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb", buffering=0)
-    found = os.fstat(file.fileno())
-    if not stat.S_ISREG(found.st_mode) or _state(found) != (item.size, item.modified):
+    status = os.fstat(file.fileno())
+    if not stat.S_ISREG(status.st_mode) or _state(status) != (item.size, item.modified):
         file.close()
         raise ObjectFault(CHANGED)
     return file
 
 
-def _state(found: os.stat_result) -> tuple[int, int]:
-    return found.st_size, found.st_mtime_ns // 1_000_000
+def _state(status: os.stat_result) -> tuple[int, int]:
+    return status.st_size, status.st_mtime_ns // 1_000_000
 
 
 def _read(item: Item) -> bytes:

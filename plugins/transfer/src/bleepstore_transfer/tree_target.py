@@ -63,8 +63,9 @@ class TreeTarget(Target):
             self._index = await asyncio.to_thread(
                 self._closing.enter_context, IndexWriter(self._root / INDEX)
             )
-            for left in self._root.glob(f"{PARTIAL}*"):  # from an interrupted export
-                left.unlink()
+            # The index is locked now, so these files are from an interrupted export, not from a running one.
+            for leftover in self._root.glob(f"{PARTIAL}*"):
+                leftover.unlink()
             self._tree.spelling.probe(f"{PARTIAL}{self._new_id()}")
         except OSError as error:
             raise CommandFailed(f"{error.filename or self._root}: {error.strerror or error}") from error
@@ -92,17 +93,18 @@ class TreeTarget(Target):
         """Compare size and time. If they match, update the index. Raises ObjectFault."""
         if len(self._paths) > MAX_PATHS:  # from objects that differ, and are not overwritten
             self._paths.clear()
-        path, _ = self._paths[row.key] = await self._path(bucket, row.key)
+        path, escape_reason = await self._path(bucket, row.key)
+        self._paths[row.key] = path, escape_reason
         try:
-            found = await self._lstat(self._root / path)
+            status = await self._lstat(self._root / path)
         except (FileNotFoundError, NotADirectoryError):
             return State.ABSENT
         except OSError as error:
             raise ObjectFault(error.strerror or str(error)) from error
-        if not has_size_and_time(found, row):
+        if not has_size_and_time(status, row):
             return State.OTHER
         self._paths.pop(row.key, None)
-        self._tell_index(bucket, path, row)
+        self._update_index(bucket, path, row)
         return State.SAME
 
     async def put(self, bucket: BucketRecord, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
@@ -112,14 +114,15 @@ class TreeTarget(Target):
         place = self._root / path
         try:
             if row.size <= SMALL:
-                await self._put((place, row, b"".join([piece async for piece in pieces])))
+                data = b"".join([piece async for piece in pieces])
+                await self._put((place, row, data))
             else:
                 await self._put_pieces(place, row, pieces)
         except OSError as error:
             if error.errno in DISK_ERRORS:
                 raise CommandFailed(f"{self._root}: {error.strerror}") from error
             raise ObjectFault(f"{path}: {error.strerror or error}") from error
-        self._tell_index(bucket, path, row)
+        self._update_index(bucket, path, row)
         if reason and self._report is not None:
             self._report.add_note(
                 "escaped", bucket.name, row.key, f"saved as {path} because {reason}", path=path
@@ -142,7 +145,7 @@ class TreeTarget(Target):
     def _partial(self) -> contextlib.AbstractContextManager[Path]:
         return partial_file(self._root / f"{PARTIAL}{self._new_id()}")
 
-    def _tell_index(self, bucket: BucketRecord, path: str, row: ObjectRecord) -> None:
+    def _update_index(self, bucket: BucketRecord, path: str, row: ObjectRecord) -> None:
         line = line_of(bucket.name, path, row)
         if self._index is not None and not self._index.has(path, line):
             self._index.add(path, line)

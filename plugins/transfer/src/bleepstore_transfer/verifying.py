@@ -58,7 +58,8 @@ async def verified(
             damage = str(error) or "the data is damaged"
     if damage and digests.size != record.size:
         raise VerificationFailed(damage)
-    if fault := digests.mismatch(record.size, comparable_etag(record), checksum) or damage:
+    fault = digests.mismatch(record.size, comparable_etag(record), checksum) or damage
+    if fault:
         raise VerificationFailed(fault)
 
 
@@ -76,7 +77,7 @@ async def verify_stored(
     services: Services, bucket: BucketRecord, key: str, report: Report, version: str | None = None
 ) -> None:
     """Read an object of the store, and report if it is damaged or unreadable."""
-    record = (await services.metadata.object(bucket.name, key, version))[1]
+    _, record = await services.metadata.object(bucket.name, key, version)
     if record is None:
         return
     try:

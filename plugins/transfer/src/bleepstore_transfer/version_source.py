@@ -47,9 +47,9 @@ class VersionSource(EndpointSource):
         metadata = {name: text for name, text in opened.attributes.metadata.items() if name != SOURCE_VERSION}
         return replace(opened, attributes=replace(opened.attributes, metadata=metadata))
 
-    async def _objects(self, there: str, bucket: str, prefix: str) -> AsyncIterator[Item]:
+    async def _objects(self, source_bucket: str, bucket: str, prefix: str) -> AsyncIterator[Item]:
         above = self._place.prefix
-        async for listed, entries in self._keys(there, above + prefix):
+        async for listed, entries in self._keys(source_bucket, above + prefix):
             key = listed.removeprefix(above)
             if not key or not is_usable(bucket, key, self._report):  # no key: it is the prefix itself
                 continue
@@ -63,12 +63,12 @@ class VersionSource(EndpointSource):
                     size=entry.get("Size", 0),
                     modified=max(round(entry["LastModified"].timestamp() * 1000), 0),
                     etag=entry.get("ETag", "").strip('"'),
-                    place=there,
+                    place=source_bucket,
                     version=entry.get("VersionId") or NULL_VERSION,
                     marker=entry["IsMarker"],
                 )
 
-    async def _keys(self, there: str, prefix: str) -> AsyncIterator[tuple[str, list[dict[str, Any]]]]:
+    async def _keys(self, source_bucket: str, prefix: str) -> AsyncIterator[tuple[str, list[dict[str, Any]]]]:
         """Each key with its entries in the order of the listing, even if they are on several pages."""
         client = self._endpoint.client
         client.meta.events.register("after-call.s3.ListObjectVersions", _add_order, unique_id=_ORDER)
@@ -76,10 +76,11 @@ class VersionSource(EndpointSource):
         after: dict[str, str] = {}
         while True:
             page = await self._endpoint.call(
-                client.list_object_versions, Bucket=there, Prefix=prefix, **after
+                client.list_object_versions, Bucket=source_bucket, Prefix=prefix, **after
             )
             for entry in _entries(page):
                 by_key.setdefault(entry["Key"], []).append(entry)
+            # The last key of each list may continue on the next page.
             lists = (page.get("Versions"), page.get("DeleteMarkers")) if page.get("IsTruncated") else ()
             unfinished = {entries[-1]["Key"] for entries in lists if entries}
             for key in [key for key in by_key if key not in unfinished]:

@@ -68,7 +68,9 @@ class BucketImport:
         self._finished: set[str] = set()
         """The keys with findings whose later passes are skipped."""
         self._active_rules: Sequence[str] = ()
-        self._has_locks = self._lacks_versions = self._is_postponed = False
+        self._has_locks = False
+        self._lacks_versions = False
+        self._is_postponed = False
         self.is_complete = True
         """Whether all keys were listed, and none was postponed."""
 
@@ -98,7 +100,9 @@ class BucketImport:
             return
 
         async def lock_key(key: SourceKey) -> None:
-            for item in () if self._key_problem(key) else items_of(bucket.name, key):
+            if self._key_problem(key):
+                return
+            for item in items_of(bucket.name, key):
                 if item.original.lock is not None:
                     await self._writer.add_lock(bucket, item)
 
@@ -118,11 +122,14 @@ class BucketImport:
     async def _import_key(self, number: int, key: SourceKey) -> None:
         name = self._state.bucket.name
         report = self._report
-        if (problem := self._key_problem(key)) is not None:
-            if number == BELOW_NULL:
+        problem = self._key_problem(key)
+        if problem is not None:
+            if number == BELOW_NULL:  # only the first pass reports it
+                kind, detail = problem
                 report.progress.objects += 1
-                report.add_finding(problem[0], name, key.key, problem[1])
+                report.add_finding(kind, name, key.key, detail)
             return
+
         items = self._storable(items_of(name, key))
         passes = self._passes(items)
         if number == BELOW_NULL:
@@ -139,8 +146,11 @@ class BucketImport:
         is_plain = self._is_plain(items)
         items = self._with_predecessors(items, decisions)
         for item, decision, own_pass in zip(items, decisions, passes, strict=True):
-            is_done = own_pass != number or await self._import_version(item, decision, is_plain=is_plain)
-            if not is_done and item is items[-1] and len(items) > 1:
+            if own_pass != number:
+                continue
+            is_done = await self._import_version(item, decision, is_plain=is_plain)
+            is_newest_of_several = item is items[-1] and len(items) > 1
+            if is_newest_of_several and not is_done:
                 report.add_finding("outdated", name, key.key, OUTDATED)
 
     def _with_predecessors(
@@ -150,10 +160,12 @@ class BucketImport:
 
         A version of an earlier run is excluded. It was current here until now, and undo must know that.
         """
-        dates = [
-            item.modified if one.kind == NEW else None for item, one in zip(items, decisions, strict=True)
-        ]
-        return [replace(item, follows=date) for item, date in zip(items, [None, *dates], strict=False)]
+        dated = []
+        previous_date = None
+        for item, decision in zip(items, decisions, strict=True):
+            dated.append(replace(item, follows=previous_date))
+            previous_date = item.modified if decision.kind == NEW else None
+        return dated
 
     def _storable(self, items: list[VersionItem]) -> list[VersionItem]:
         """The versions that this store can keep.
@@ -182,16 +194,14 @@ class BucketImport:
         """Whether the missing versions of a key may be added. If not, that is reported."""
         missing = [item for item, decision in zip(items, decisions, strict=True) if decision.kind == NEW]
         newest = items[-1]
-        is_checked = not (self._options.dry_run or self._is_postponed)
-        if (
-            len(missing) > 1
-            and missing[-1] is newest
-            and is_checked
-            and not await self._writer.is_readable(newest)
-        ):
+        # If the newest version could not be stored, an older one would become the current version.
+        depends_on_newest = len(missing) > 1 and missing[-1] is newest
+        will_write = not (self._options.dry_run or self._is_postponed)
+        if depends_on_newest and will_write and not await self._writer.is_readable(newest):
             self._report.add_finding("held back", newest.bucket, newest.key, HELD_BACK)
             return False
-        if not (missing and self._active_rules):
+
+        if not missing or not self._active_rules:
             return True
         for item in missing:  # an unreadable version is not a reason to remove a setting
             if self._is_postponed or await self._writer.is_readable(item):

@@ -50,6 +50,7 @@ class BucketState:
                 await self._put(IMPORTED, b"%d" % self._services.clock())
             existing = await self._document(VERSIONING)
             if existing != state:
+                # Save the state before changing it, so that the next run can restore it after a kill.
                 if await self._document(SAVED_VERSIONING) is None:
                     await self._put(SAVED_VERSIONING, existing or ENABLED)
                 await self._put(VERSIONING, state)

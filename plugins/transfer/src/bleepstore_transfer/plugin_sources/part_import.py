@@ -47,7 +47,8 @@ class PartSplitter:
             piece = self._rest or await anext(self._pieces, b"")
             if not piece:
                 raise VerificationFailed("the data is shorter than its parts: not imported")
-            piece, self._rest = piece[:size], piece[size:]
+            self._rest = piece[size:]
+            piece = piece[:size]
             size -= len(piece)
             self._progress.moved += len(piece)
             yield piece
@@ -149,7 +150,10 @@ class PartImport:
             self._bucket.id, prefix=key, delimiter="", after=("", ""), limit=100
         )
         for upload in page.entries:
-            if not isinstance(upload, str) and upload.key == key and upload.id.endswith(UPLOAD_SUFFIX):
+            if isinstance(upload, str):
+                continue
+            is_from_import = upload.id.endswith(UPLOAD_SUFFIX)  # the uploads of clients must stay
+            if upload.key == key and is_from_import:
                 with suppress(Refused):
                     await self._abort(upload)
 

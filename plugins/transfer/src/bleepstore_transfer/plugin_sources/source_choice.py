@@ -55,4 +55,8 @@ def _is_inside(path: Path, folder: Path) -> bool:
     Symbolic links are followed, and a folder that is mounted twice is recognized.
     """
     real = Path(os.path.realpath(path))
-    return any(os.path.exists(one) and one.samefile(folder) for one in (real, *real.parents))  # noqa: PTH110 - Path.exists raises PermissionError
+    for candidate in (real, *real.parents):
+        exists = os.path.exists(candidate)  # noqa: PTH110 - Path.exists raises PermissionError
+        if exists and candidate.samefile(folder):
+            return True
+    return False

@@ -35,7 +35,8 @@ async def import_source(
     """
     translator = Translator(options, source.dialect, services)
     is_in_use = await _report_activity(options, source, report)
-    buckets, store = await _buckets(options, source, report), StoreSettings(services, report)
+    buckets = await _buckets(options, source, report)
+    store = StoreSettings(services, report)
 
     async def sizes(_: Report) -> AsyncIterator[int]:
         for bucket in buckets:
@@ -87,7 +88,8 @@ async def _import_identities(
 
 
 async def _report_activity(options: Namespace, source: ImportSource, report: Report) -> bool:
-    if activity := await asyncio.to_thread(source.activity):
+    activity = await asyncio.to_thread(source.activity)
+    if activity:
         report.add_finding("in use", options.source, "", activity)
     return bool(activity)
 
@@ -98,7 +100,8 @@ async def _buckets(options: Namespace, source: ImportSource, report: Report) -> 
         buckets = await asyncio.to_thread(lambda: list(source.buckets()))
     except (Unreadable, OSError) as error:
         raise CommandFailed(f"{options.source}: {error}") from error
-    if missing := set(options.bucket) - {bucket.name for bucket in buckets}:
+    missing = set(options.bucket) - {bucket.name for bucket in buckets}
+    if missing:
         raise CommandFailed(f"{options.source} has no bucket {min(missing)}")
     if options.into is not None:  # its own name may be invalid here
         return [bucket for bucket in buckets if bucket.name in options.bucket]
@@ -117,9 +120,9 @@ async def _import_bucket(
     name = options.into or bucket.name
     if bucket.problem:
         report.add_finding("unreadable", name, "", bucket.problem)
-    record = (
-        None if services is None else await _find_bucket(services, name, bucket, make=not options.dry_run)
-    )
+    record = None
+    if services is not None:
+        record = await _find_bucket(services, name, bucket, make=not options.dry_run)
     if services is None or record is None:
         await settings.set_early()
         await _preview_bucket(source, bucket.name, name, options.prefix, report)
@@ -147,15 +150,20 @@ async def _find_bucket(
     return await find_bucket(replace(services, clock=lambda: created), name, make=make)
 
 
-async def _preview_bucket(source: ImportSource, there: str, name: str, prefix: str, report: Report) -> None:
+async def _preview_bucket(
+    source: ImportSource, source_bucket: str, name: str, prefix: str, report: Report
+) -> None:
     """A dry run for a bucket that the store does not have."""
     try:
-        async for key in source_keys(source, there, prefix):
+        async for key in source_keys(source, source_bucket, prefix):
             problem = key_problem(key)
-            report.progress.objects += 1 if problem else len(key.versions)
             if problem is not None:
-                report.add_finding(problem[0], name, key.key, problem[1])
-            for item in () if problem else items_of(name, key):
+                kind, detail = problem
+                report.progress.objects += 1
+                report.add_finding(kind, name, key.key, detail)
+                continue
+            report.progress.objects += len(key.versions)
+            for item in items_of(name, key):
                 preview(report, item)
     except ObjectFault as error:
         report.add_finding("unreadable", name, "", str(error))

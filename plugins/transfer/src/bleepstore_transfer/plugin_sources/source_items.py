@@ -75,7 +75,8 @@ def key_problem(key: SourceKey) -> tuple[str, str] | None:
     if not is_key(key.key):
         return "unusable", f"skipped because {INVALID_KEY}"
     ids = [version.version for version in key.versions]
-    if len(set(ids)) != len(ids) or not all(is_version_id(one) for one in ids if one is not None):
+    has_duplicates = len(set(ids)) != len(ids)
+    if has_duplicates or not all(is_version_id(id_) for id_ in ids if id_ is not None):
         return "unusable", "skipped because its version ids are invalid or not unique"
     return None
 
@@ -109,7 +110,8 @@ def describe(version: SourceVersion) -> Opened:
     if version.problem:
         raise ObjectFault(version.problem)
     if not version.is_editable:
-        if version.etag and not (MULTIPART_ETAG if version.parts else MD5).fullmatch(version.etag):
+        etag_pattern = MULTIPART_ETAG if version.parts else MD5
+        if version.etag and not etag_pattern.fullmatch(version.etag):
             raise ObjectFault(f"its ETag {version.etag} cannot be verified")
         if version.parts and sum(version.parts) != version.size:
             raise ObjectFault(f"its parts have {sum(version.parts)} bytes instead of {version.size}")

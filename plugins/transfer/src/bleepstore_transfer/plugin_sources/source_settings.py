@@ -6,7 +6,7 @@ from argparse import Namespace
 from xml.etree.ElementTree import ParseError
 
 from bleepstore.exchange import Services
-from bleepstore.imports import SourceBucket
+from bleepstore.imports import SourceBucket, Translation
 from bleepstore.metadata.commands import SetQuota
 from defusedxml.ElementTree import fromstring
 
@@ -34,14 +34,15 @@ class SourceSettings:
         self._options = options
         self._max_bytes = bucket.max_bytes
         self._omitted = bucket.omitted
-        self._documents = {
-            setting: translator.translate(setting, renamed(setting, document, bucket.name, name))
-            for setting in SETTINGS
-            if (document := bucket.settings.get(setting.query)) and not _is_empty(setting, document)
-        }
+        self._documents: dict[Setting, Translation] = {}
+        for setting in SETTINGS:
+            document = bucket.settings.get(setting.query)
+            if document and not _is_empty(setting, document):
+                document = renamed(setting, document, bucket.name, name)
+                self._documents[setting] = translator.translate(setting, document)
 
     async def set_early(self) -> None:
-        """Set those that apply to the writes of the import."""
+        """Set the settings that apply to the writes of the import."""
         for setting in self._documents:
             if setting.is_early:
                 await self._set(setting)
@@ -58,7 +59,7 @@ class SourceSettings:
             self._report.add_note("set", self._name, "", OBJECT_LOCK.name)
 
     async def set_late(self, services: Services | None) -> None:
-        """Set the others, which must not act on an unfinished import."""
+        """Set the remaining settings, which must not act on an unfinished import."""
         await self._set_quota(services)
         for name, remedy in self._omitted.items():
             self._report.add_omission(self._name, [name], remedy, is_fault=True)
@@ -69,7 +70,8 @@ class SourceSettings:
 
     def omit_late(self, reason: str) -> None:
         names = [setting.name for setting in self._documents if not setting.is_early]
-        names += [] if self._max_bytes is None else ["quota"]
+        if self._max_bytes is not None:
+            names.append("quota")
         names += self._omitted
         if names:
             self._report.add_omission(self._name, names, reason)
@@ -82,7 +84,7 @@ class SourceSettings:
             report_differences(self._report, self._name, setting, translation)
             return
         if setting is OBJECT_LOCK and existing == meaning(setting, LOCK_ALONE):
-            existing = None
+            existing = None  # `enable_lock` sets this, so it does not count as the bucket's own setting
         if self._may_set(setting.name, has_own=existing is not None):
             await self._store.copy(self._name, setting, translation)
         elif existing is None or self._options.overwrite:  # a dry run
@@ -95,7 +97,7 @@ class SourceSettings:
             return
         bucket = None if services is None else await services.metadata.bucket(self._name)
         if services is None or bucket is None:
-            self._may_set("quota", has_own=False)
+            self._may_set("quota", has_own=False)  # a dry run: this reports the quota
             return
         usage = await services.metadata.usage(bucket.owner, bucket.id)
         has_own = usage.max_bytes is not None
@@ -110,11 +112,11 @@ class SourceSettings:
         """Whether a setting may be written now. If not, the reason is printed."""
         if has_own and not self._options.overwrite:
             self._report.add_omission(self._name, [name], HAS_OWN, is_fault=True)
-        elif self._options.dry_run:
+            return False
+        if self._options.dry_run:
             self._report.add_note("to set", self._name, "", name)
-        else:
-            return True
-        return False
+            return False
+        return True
 
 
 def _is_empty(setting: Setting, document: bytes) -> bool:

@@ -39,29 +39,38 @@ async def decide(
     is_plain = len(items) == 1 and first.version is None and VERSIONING not in bucket.documents
     if reads is not None and not is_plain:
         history = await reads.key_history(bucket.id, first.key)
-        ids = {known.version for known in history.versions.values()}
-        return [
-            _decide_null(item, history, may_replace=overwrite and item is items[-1])
-            if item.version is None
-            else Decision(
-                HERE if item.version in ids else DELETED if item.version in history.deleted else NEW
-            )
-            for item in items
-        ]
+        stored_ids = {known.version for known in history.versions.values()}
+        decisions = []
+        for item in items:
+            if item.version is None:
+                may_replace = overwrite and item is items[-1]
+                decisions.append(_decide_null(item, history, may_replace=may_replace))
+            elif item.version in stored_ids:
+                decisions.append(Decision(HERE))
+            elif item.version in history.deleted:
+                decisions.append(Decision(DELETED))
+            else:
+                decisions.append(Decision(NEW))
+        return decisions
+
     _, row = await services.metadata.object(bucket.name, first.key)
     if row is not None and is_same(row, first):
         return [Decision(HERE)]
-    return [Decision(NEW) if row is None or overwrite else Decision(CHANGED, OTHER_OBJECT)]
+    if row is None or overwrite:
+        return [Decision(NEW)]
+    return [Decision(CHANGED, OTHER_OBJECT)]
 
 
 def _decide_null(item: VersionItem, history: KeyHistory, *, may_replace: bool) -> Decision:
     """Decide about a version ``null``, which the store can add only as the latest one."""
     versions = history.versions.values()
+    can_compare_etags = item.etag or item.marker
     for known in versions:
         has_same_date = known.modified == item.modified
-        has_same_etag = known.etag == item.etag if item.etag or item.marker else has_same_date
+        has_same_content = known.etag == item.etag if can_compare_etags else has_same_date
         # An import into a bucket whose versioning was enabled at that moment has given it an id.
-        if has_same_etag and (known.version is None or (has_same_date and not known.is_replica)):
+        is_imported_with_id = has_same_date and not known.is_replica
+        if has_same_content and (known.version is None or is_imported_with_id):
             return Decision(HERE)
     if may_replace:
         return Decision(NEW)

@@ -89,9 +89,14 @@ class VersionWriter(Importer):
         metadata = self._services.metadata
         lock = item.original.lock
         _, row = await metadata.object(bucket.name, item.key, item.version or NULL_VERSION)
-        if lock is None or row is None or (item.etag and row.etag != item.etag):
+        if lock is None or row is None:
             return
-        existing, changes = await metadata.lock(row) or Lock(), []
+        is_other_object = item.etag and row.etag != item.etag
+        if is_other_object:
+            return
+
+        existing = await metadata.lock(row) or Lock()
+        changes = []
         if lock.mode is not None and existing == Lock():
             changes.append(Lock(mode=lock.mode, until=lock.until))
         if lock.hold is not None and existing.hold is None:
@@ -126,6 +131,7 @@ class VersionWriter(Importer):
         except VerificationFailed:
             if not (item.original.is_editable and item.etag):
                 raise
+            # Another program may have changed the file. Import it again without its ETag, and report that.
             edited = replace(item, etag="", original=replace(item.original, etag="", parts=()))
             opened, pieces = await self._source.open(edited)
             async with aclosing(pieces):
