@@ -103,7 +103,7 @@ def serve(request: pytest.FixtureRequest) -> Callable[..., AbstractAsyncContextM
 
 
 class CountingSigner:
-    """A chunk signer whose signatures depend on the place and on what is signed."""
+    """A chunk signer. Each signature depends on the data and on the previous signature."""
 
     def __init__(self) -> None:
         self.previous = b"seed"
@@ -128,26 +128,26 @@ def aws_chunked(
     data: bytes, sizes: list[int], *, signer: Any = None, trailers: dict[str, str] | None = None
 ) -> bytes:
     """Frame ``data`` as the AWS documentation shows it."""
-    out = []
-    at = 0
-    rest = iter(sizes)
+    frames = []
+    offset = 0
+    remaining_sizes = iter(sizes)
     while True:
-        chunk = data[at : at + next(rest, len(data))] if at < len(data) else b""
-        at += len(chunk)
+        chunk = data[offset : offset + next(remaining_sizes, len(data))] if offset < len(data) else b""
+        offset += len(chunk)
         signature = f";chunk-signature={signer.chunk(hashlib.sha256(chunk).digest())}" if signer else ""
-        out.append(f"{len(chunk):x}{signature}\r\n".encode())
+        frames.append(f"{len(chunk):x}{signature}\r\n".encode())
         if not chunk:
             break
-        out.append(chunk + b"\r\n")
+        frames.append(chunk + b"\r\n")
     if trailers is not None:
         for name, value in trailers.items():
-            out.append(f"{name}:{value}\r\n".encode())
+            frames.append(f"{name}:{value}\r\n".encode())
         if signer:
             lines = "".join(f"{name}:{value}\n" for name, value in trailers.items())
             signature = signer.trailer(hashlib.sha256(lines.encode()).digest())
-            out.append(f"x-amz-trailer-signature:{signature}\r\n".encode())
-    out.append(b"\r\n")
-    return b"".join(out)
+            frames.append(f"x-amz-trailer-signature:{signature}\r\n".encode())
+    frames.append(b"\r\n")
+    return b"".join(frames)
 
 
 @pytest.fixture
@@ -157,7 +157,7 @@ def chunked() -> Callable[..., bytes]:
 
 @pytest.fixture
 def body_of() -> Callable[..., RequestBody]:
-    """A body received in the given pieces; ``gone`` ends it by a disconnect."""
+    """A body received in the given pieces; ``gone`` ends it with a disconnect. ``pulls`` counts the reads."""
 
     def make(
         pieces: list[bytes],

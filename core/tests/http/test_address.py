@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 resolver = DomainResolver(("localhost", "s3.example.com", "example.com"))
 keys = st.text(st.characters(exclude_categories=("Cs",)), min_size=1).filter(
-    lambda k: len(k.encode()) <= 1024
+    lambda key: len(key.encode()) <= 1024
 )
 
 
@@ -18,7 +18,8 @@ keys = st.text(st.characters(exclude_categories=("Cs",)), min_size=1).filter(
 def test_path_style_names_bucket_and_key_in_the_path(host: str) -> None:
     """Wire trap 17"""
     assert resolver.resolve(host, "/bucket/a/b") == Address("bucket", "a/b")
-    assert resolver.resolve(host, "/bucket") == resolver.resolve(host, "/bucket/") == Address("bucket", None)
+    assert resolver.resolve(host, "/bucket") == Address("bucket", None)
+    assert resolver.resolve(host, "/bucket/") == Address("bucket", None)
     assert resolver.resolve(host, "/") == Address(None, None)
 
 
@@ -56,7 +57,7 @@ def test_keys_are_not_normalised(key: str) -> None:
 
 
 @pytest.mark.parametrize("raw", ["%", "%4", "%zz", "%ff", "%c3%28", "%+1", "% 1", "%ed%a0%80"])
-def test_a_key_that_is_no_utf8_is_refused(raw: str) -> None:
+def test_key_that_is_not_utf8_is_refused(raw: str) -> None:
     for path in ("/b/" + raw, "/" + raw):
         with pytest.raises(S3Error) as caught:
             resolver.resolve("localhost", path)
@@ -73,14 +74,14 @@ def test_keys_over_1024_bytes_are_refused() -> None:
         assert caught.value.elements["MaxSizeAllowed"] == "1024"
 
 
-def test_an_empty_bucket_name_before_a_key_is_refused() -> None:
+def test_empty_bucket_name_before_a_key_is_refused() -> None:
     for path in ("//", "//key", "///"):
         with pytest.raises(S3Error) as caught:
             resolver.resolve("localhost", path)
         assert caught.value.code == "InvalidBucketName"
 
 
-def test_a_plugin_resolver_is_asked_first() -> None:
+def test_resolver_of_a_plugin_is_asked_first() -> None:
     class Pinned(AddressResolver):
         def resolve(self, host: str, raw_path: str) -> Address | None:
             return Address("pinned", raw_path[1:], virtual=True) if host == "pin" else None

@@ -2,6 +2,7 @@ import asyncio
 import base64
 import hashlib
 from collections.abc import Awaitable, Callable
+from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -23,32 +24,36 @@ UNSIGNED_TRAILER = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 EMPTY_MD5 = hashlib.md5(b"").hexdigest()
 
 UNSIGNED_CHUNKS = {"x-amz-content-sha256": UNSIGNED_TRAILER, "content-length": "9"}
-shared = settings(suppress_health_check=WITH_FIXTURES)
+with_fixtures = settings(suppress_health_check=WITH_FIXTURES)
 
 
-def b64(algorithm: str, data: bytes) -> str:
+def checksum_of(algorithm: str, data: bytes) -> str:
     running = checksummer(algorithm)
     running.update(data)
     return running.base64()
 
 
 def split(data: bytes, cuts: list[int]) -> list[bytes]:
-    places = sorted(c % (len(data) + 1) for c in cuts)
-    return [data[a:b] for a, b in zip([0, *places], [*places, len(data)], strict=True)]
+    offsets = sorted(cut % (len(data) + 1) for cut in cuts)
+    return [data[start:end] for start, end in pairwise([0, *offsets, len(data)])]
+
+
+def in_pieces(data: bytes, size: int) -> list[bytes]:
+    return [data[start : start + size] for start in range(0, len(data), size)]
 
 
 async def collect(body: Any) -> bytes:
     return b"".join([piece async for piece in body])
 
 
-async def at_once(body: Any) -> bytes:
+async def read_at_once(body: Any) -> bytes:
     """Read the body as the server reads a single piece for a blob."""
     data, verify = await body.whole()
     await asyncio.to_thread(verify)
     return data
 
 
-async def piece_by_piece(body: Any) -> bytes:
+async def read_piece_by_piece(body: Any) -> bytes:
     """Read the body as the server reads a larger one if the backend hashes it."""
     pieces = []
     async for data, verify in body.unverified():
@@ -57,58 +62,61 @@ async def piece_by_piece(body: Any) -> bytes:
     return b"".join(pieces)
 
 
-async def outcome(body: Any) -> tuple[bytes | None, int]:
+async def data_or_error(body: Any) -> bytes | S3Error:
     try:
-        return await collect(body), 200
+        return await collect(body)
     except S3Error as error:
-        return None, error.status
+        return error
 
 
 async def refused(body: Any, read: Callable[[Any], Awaitable[bytes]] = collect) -> S3Error:
+    """Read a body that must be refused, and return the error. The body must have no MD5 afterwards."""
     with pytest.raises(S3Error) as caught:
         await read(body)
     with pytest.raises(RuntimeError):
-        body.md5  # noqa: B018
+        body.md5  # noqa: B018 - the property raises
     return caught.value
 
 
 # --- plain ----------------------------------------------------------------------------------------
 
 
-async def test_a_plain_body_is_read_and_digested(body_of: Any) -> None:
+async def test_plain_body_is_read_and_digested(body_of: Any) -> None:
     """Wire traps 1, 6"""
     data = b"hello world"
     headers = {
         "content-length": "11",
         "x-amz-content-sha256": hashlib.sha256(data).hexdigest(),
         "content-md5": base64.b64encode(hashlib.md5(data).digest()).decode(),
-        "x-amz-checksum-crc32c": b64("CRC32C", data),
+        "x-amz-checksum-crc32c": checksum_of("CRC32C", data),
     }
     body = body_of([b"hello ", b"world"], headers)
     assert body.length == 11
     assert await collect(body) == data
     assert body.md5 == hashlib.md5(data).hexdigest()
-    assert body.checksum == Checksum(algorithm="CRC32C", value=b64("CRC32C", data))
+    assert body.checksum == Checksum(algorithm="CRC32C", value=checksum_of("CRC32C", data))
 
 
-async def test_a_large_body_comes_in_large_pieces(body_of: Any) -> None:
+async def test_large_body_is_read_in_large_pieces(body_of: Any) -> None:
     data = bytes(range(256)) * 12_000
-    pieces = [data[n : n + 100_000] for n in range(0, len(data), 100_000)]
-    body = body_of(pieces, {"content-length": str(len(data)), "x-amz-checksum-sha1": b64("SHA1", data)})
-    got = [piece async for piece in body]
-    assert b"".join(got) == data
-    assert all(len(piece) >= 1 << 20 for piece in got[:-1])
-    assert max(map(len, got)) < (1 << 20) + 100_000
+    headers = {"content-length": str(len(data)), "x-amz-checksum-sha1": checksum_of("SHA1", data)}
+    body = body_of(in_pieces(data, 100_000), headers)
+
+    pieces = [piece async for piece in body]
+
+    assert b"".join(pieces) == data
+    assert all(len(piece) >= 1 << 20 for piece in pieces[:-1])
+    assert max(map(len, pieces)) < (1 << 20) + 100_000
     assert body.md5 == hashlib.md5(data).hexdigest()
 
 
 @pytest.mark.parametrize(
-    ("size", "read"), [(0, collect), (5, collect), (200_000, collect), (200_000, at_once)]
+    ("size", "read"), [(0, collect), (5, collect), (200_000, collect), (200_000, read_at_once)]
 )
 async def test_every_wrong_digest_is_found(body_of: Any, size: int, read: Any) -> None:
     """Wire traps 1, 6"""
     data = b"x" * size
-    other = b64("CRC32", b"other")
+    other = checksum_of("CRC32", b"other")
     for headers, code in (
         ({"x-amz-content-sha256": "0" * 64}, "XAmzContentSHA256Mismatch"),
         ({"content-md5": base64.b64encode(bytes(16)).decode()}, "BadDigest"),
@@ -116,10 +124,11 @@ async def test_every_wrong_digest_is_found(body_of: Any, size: int, read: Any) -
     ):
         error = await refused(body_of([data], {"content-length": str(size), **headers}), read)
         assert error.code == code
+    # This is the wording of AWS.
     assert error.message == "The CRC32 you specified did not match the calculated checksum."
 
 
-async def test_a_sha256_mismatch_names_both_digests(body_of: Any) -> None:
+async def test_sha256_mismatch_names_both_digests(body_of: Any) -> None:
     """Wire trap 1"""
     error = await refused(body_of([b"a"], {"content-length": "1", "x-amz-content-sha256": "0" * 64}))
     assert error.elements == {
@@ -152,7 +161,7 @@ async def test_unreadable_declarations_are_refused_before_reading(
     assert pulls == []
 
 
-async def test_a_body_over_the_limit_is_refused_before_reading(body_of: Any) -> None:
+async def test_body_over_the_limit_is_refused_before_reading(body_of: Any) -> None:
     pulls: list[int] = []
     error = await refused(body_of([b"a"], {"content-length": "11"}, limit=10, pulls=pulls))
     assert error.code == "EntityTooLarge"
@@ -160,19 +169,21 @@ async def test_a_body_over_the_limit_is_refused_before_reading(body_of: Any) -> 
     assert error.elements == {"ProposedSize": "11", "MaxSizeAllowed": "10"}
 
 
-async def test_a_put_needs_a_length(body_of: Any) -> None:
+async def test_put_without_content_length_is_refused(body_of: Any) -> None:
     """Wire trap 4"""
     error = await refused(body_of([], {}))
     assert error.code == "MissingContentLength"
     assert error.status == 411
+
     error = await refused(body_of([b"a"], {"transfer-encoding": "chunked"}))
     assert error.code == "NotImplemented"
     assert error.status == 501
     assert error.elements == {"Header": "Transfer-Encoding"}
+
     assert await collect(body_of([], {}, method="POST")) == b""
 
 
-async def test_a_client_that_leaves_is_an_incomplete_body(body_of: Any) -> None:
+async def test_disconnect_within_the_body_is_an_incomplete_body(body_of: Any) -> None:
     """Wire trap 3"""
     for size in (10, 3_000_000):
         error = await refused(body_of([b"abc"], {"content-length": str(size)}, gone=True))
@@ -180,14 +191,16 @@ async def test_a_client_that_leaves_is_an_incomplete_body(body_of: Any) -> None:
         assert error.status == 400
 
 
-async def test_an_empty_body_is_not_waited_for_unless_the_client_expects_it(body_of: Any) -> None:
+async def test_empty_body_is_received_only_if_the_client_expects_continue(body_of: Any) -> None:
     """Wire trap 9"""
     pulls: list[int] = []
     body = body_of([], {"content-length": "0"}, pulls=pulls)
     assert await collect(body) == b""
     assert body.md5 == EMPTY_MD5
     assert pulls == []
-    assert await collect(body_of([], {"content-length": "0", "expect": "100-continue"}, pulls=pulls)) == b""
+
+    body = body_of([], {"content-length": "0", "expect": "100-continue"}, pulls=pulls)
+    assert await collect(body) == b""
     assert pulls == [1]
 
 
@@ -196,10 +209,12 @@ async def test_documents_are_read_whole_and_within_their_own_limit(body_of: Any)
     assert await body_of([b"<a", b"/>"], {"content-length": "4"}).read(4) == b"<a/>"
     assert await body_of([b"<a", b"/>"], {"transfer-encoding": "chunked"}).read(4) == b"<a/>"
     assert await body_of([], {}).read(4) == b""
+
     for headers in ({"content-length": "5"}, {"transfer-encoding": "chunked"}):
         with pytest.raises(S3Error) as caught:
             await body_of([b"<a", b"a/>"], headers).read(4)
         assert caught.value.code == "EntityTooLarge"
+
     for headers in ({"content-md5": "A" * 22 + "=="}, {"x-amz-checksum-crc32": "AAAAAA=="}):
         with pytest.raises(S3Error) as caught:
             await body_of([b"<a/>"], {"content-length": "4", **headers}).read(4)
@@ -214,18 +229,19 @@ async def test_checksums_that_describe_the_object_are_left_alone(body_of: Any) -
     assert body.checksum is None
 
 
-async def test_a_required_checksum_is_computed_when_none_was_declared(body_of: Any) -> None:
+async def test_required_checksum_is_computed_if_none_was_declared(body_of: Any) -> None:
     body = body_of([b"abc"], {"content-length": "3"})
     body.require_checksum("CRC64NVME")
     await collect(body)
-    assert body.checksum == Checksum(algorithm="CRC64NVME", value=b64("CRC64NVME", b"abc"))
-    body = body_of([b"abc"], {"content-length": "3", "x-amz-checksum-crc32": b64("CRC32", b"abc")})
+    assert body.checksum == Checksum(algorithm="CRC64NVME", value=checksum_of("CRC64NVME", b"abc"))
+
+    body = body_of([b"abc"], {"content-length": "3", "x-amz-checksum-crc32": checksum_of("CRC32", b"abc")})
     body.require_checksum("CRC64NVME")
     await collect(body)
-    assert body.checksum == Checksum(algorithm="CRC32", value=b64("CRC32", b"abc"))
+    assert body.checksum == Checksum(algorithm="CRC32", value=checksum_of("CRC32", b"abc"))
 
 
-async def test_a_small_rest_is_drained_and_a_large_one_is_not(body_of: Any) -> None:
+async def test_drain_reads_only_a_small_body_of_known_length(body_of: Any) -> None:
     """Wire trap 10"""
     assert await body_of([b"abc"], {"content-length": "3"}).drain()
     assert await body_of([], {}).drain()
@@ -242,7 +258,7 @@ def authenticated(body: Any, signer: Any = None) -> Any:
     return body
 
 
-@shared
+@with_fixtures
 @given(
     data=st.binary(max_size=400),
     sizes=st.lists(st.integers(1, 120), max_size=8),
@@ -263,25 +279,27 @@ async def test_framing_is_undone_however_it_arrives(
     trailers = None
     if framing.endswith("TRAILER"):
         headers["x-amz-trailer"] = "x-amz-checksum-crc32"
-        trailers = {"x-amz-checksum-crc32": b64("CRC32", data)}
-    signs = framing.startswith(SIGNED)
-    raw = chunked(data, sizes, signer=signer() if signs else None, trailers=trailers)
-    body = authenticated(body_of(split(raw, cuts), headers), signer() if signs else None)
+        trailers = {"x-amz-checksum-crc32": checksum_of("CRC32", data)}
+
+    is_signed = framing.startswith(SIGNED)
+    raw = chunked(data, sizes, signer=signer() if is_signed else None, trailers=trailers)
+    body = authenticated(body_of(split(raw, cuts), headers), signer() if is_signed else None)
+
     assert body.length == len(data)
     assert await collect(body) == data
     assert body.md5 == hashlib.md5(data).hexdigest()
     if trailers:
-        assert body.checksum == Checksum(algorithm="CRC32", value=b64("CRC32", data))
+        assert body.checksum == Checksum(algorithm="CRC32", value=checksum_of("CRC32", data))
 
 
-@shared
+@with_fixtures
 @given(
     data=st.binary(min_size=1, max_size=200),
     sizes=st.lists(st.integers(1, 80), max_size=4),
     cut=st.integers(0, 10_000),
     framing=st.sampled_from([SIGNED, SIGNED_TRAILER, UNSIGNED_TRAILER]),
 )
-async def test_a_truncated_body_is_never_whole(
+async def test_truncated_chunked_body_is_refused(
     body_of: Any,
     chunked: Callable[..., bytes],
     signer: Any,
@@ -295,15 +313,18 @@ async def test_a_truncated_body_is_never_whole(
     trailers = None
     if framing.endswith("TRAILER"):
         headers["x-amz-trailer"] = "x-amz-checksum-crc32"
-        trailers = {"x-amz-checksum-crc32": b64("CRC32", data)}
-    signs = framing.startswith(SIGNED)
-    raw = chunked(data, sizes, signer=signer() if signs else None, trailers=trailers)
-    raw = raw[: cut % (len(raw.rstrip(b"\r\n")))]
-    error = await refused(authenticated(body_of([raw], headers), signer() if signs else None))
+        trailers = {"x-amz-checksum-crc32": checksum_of("CRC32", data)}
+    is_signed = framing.startswith(SIGNED)
+    raw = chunked(data, sizes, signer=signer() if is_signed else None, trailers=trailers)
+    truncated = raw[: cut % len(raw.rstrip(b"\r\n"))]
+    body = authenticated(body_of([truncated], headers), signer() if is_signed else None)
+
+    error = await refused(body)
+
     assert error.status in (400, 403)
 
 
-@shared
+@with_fixtures
 @given(data=st.binary(min_size=1, max_size=200), at=st.integers(0, 10_000), bit=st.integers(0, 7))
 async def test_no_flipped_bit_survives_a_signed_body(
     body_of: Any, chunked: Callable[..., bytes], signer: Any, data: bytes, at: int, bit: int
@@ -313,14 +334,24 @@ async def test_no_flipped_bit_survives_a_signed_body(
     raw[at % (len(raw) - 2)] ^= 1 << bit
     headers = {"x-amz-content-sha256": SIGNED, "x-amz-decoded-content-length": str(len(data))}
     body = authenticated(body_of([bytes(raw)], headers), signer())
-    got, status = await outcome(body)
-    # Whole although a bit flipped: a letter of a hex size changed its case, or a line its ending.
-    assert got == data or status in (400, 403)
+
+    result = await data_or_error(body)
+
+    if isinstance(result, S3Error):
+        assert result.status in (400, 403)
+    else:
+        # The flip was harmless: it changed the case of a hex digit, or the ending of a line.
+        assert result == data
 
 
 @pytest.mark.parametrize(
     ("size", "read"),
-    [(3_072_000, collect), (3_072_000, piece_by_piece), (1 << 20, at_once), (1_000_000, at_once)],
+    [
+        (3_072_000, collect),
+        (3_072_000, read_piece_by_piece),
+        (1 << 20, read_at_once),
+        (1_000_000, read_at_once),
+    ],
 )
 async def test_large_signed_bodies_are_verified_in_the_thread(
     body_of: Any, chunked: Callable[..., bytes], signer: Any, size: int, read: Any
@@ -329,27 +360,32 @@ async def test_large_signed_bodies_are_verified_in_the_thread(
     data = (bytes(range(256)) * 12_000)[:size]
     raw = chunked(data, [65536] * 60, signer=signer())
     headers = {"x-amz-content-sha256": SIGNED, "x-amz-decoded-content-length": str(len(data))}
-    pieces = [raw[n : n + 200_000] for n in range(0, len(raw), 200_000)]
-    assert await read(authenticated(body_of(pieces, headers), signer())) == data
-    bad = raw.replace(data[:256], bytes(256), 1)
-    pieces = [bad[n : n + 200_000] for n in range(0, len(bad), 200_000)]
-    error = await refused(authenticated(body_of(pieces, headers), signer()), read)
+
+    body = authenticated(body_of(in_pieces(raw, 200_000), headers), signer())
+    assert await read(body) == data
+
+    tampered = raw.replace(data[:256], bytes(256), 1)
+    body = authenticated(body_of(in_pieces(tampered, 200_000), headers), signer())
+    error = await refused(body, read)
     assert error.code == "SignatureDoesNotMatch"
 
 
 async def test_function_of_the_last_piece_compares_the_digests(body_of: Any) -> None:
-    pieces = [bytes([n]) * (1 << 20) for n in range(3)]
+    pieces = [bytes([number]) * (1 << 20) for number in range(3)]
     data = b"".join(pieces)
-    headers = {"content-length": str(len(data)), "x-amz-checksum-crc32": b64("CRC32", data)}
+    headers = {"content-length": str(len(data)), "x-amz-checksum-crc32": checksum_of("CRC32", data)}
     body = body_of(pieces, headers)
-    assert await piece_by_piece(body) == data
+    assert await read_piece_by_piece(body) == data
     assert body.md5 == hashlib.md5(data).hexdigest()
     assert body.received == len(data)
-    assert (await refused(body_of(pieces[::-1], headers), piece_by_piece)).code == "BadDigest"
+
+    reordered = body_of(pieces[::-1], headers)
+    error = await refused(reordered, read_piece_by_piece)
+    assert error.code == "BadDigest"
 
 
 @pytest.mark.parametrize("size", [0, 64 * 1024, (4 << 20) + 1])
-async def test_other_bodies_than_those_of_one_large_piece_are_iterated(body_of: Any, size: int) -> None:
+async def test_small_or_very_large_body_is_not_read_at_once(body_of: Any, size: int) -> None:
     body = body_of([bytes(size)], {"content-length": str(size)})
     assert await body.whole() is None
     assert await collect(body) == bytes(size)
@@ -399,8 +435,9 @@ async def test_trailers_must_be_those_announced(body_of: Any, trailers: bytes, c
 async def test_malformed_framing_is_an_incomplete_body(body_of: Any, raw: bytes) -> None:
     """Wire trap 3"""
     headers = {"x-amz-content-sha256": UNSIGNED_TRAILER, "x-amz-decoded-content-length": "3"}
-    for pieces in ([raw], [raw[n : n + 1] for n in range(len(raw))]):
-        assert (await refused(body_of(pieces, headers))).code == "IncompleteBody"
+    for pieces in ([raw], in_pieces(raw, 1)):
+        error = await refused(body_of(pieces, headers))
+        assert error.code == "IncompleteBody"
 
 
 async def test_framing_follows_the_payload_header_alone(body_of: Any) -> None:
@@ -437,7 +474,9 @@ async def test_unreadable_framing_is_refused(
         authenticated(body_of([b"0\r\n\r\n"], headers))
     assert caught.value.code == code
     assert caught.value.status == status
-    assert (await refused(body_of([b"0\r\n\r\n"], headers))).code == code
+
+    error = await refused(body_of([b"0\r\n\r\n"], headers))
+    assert error.code == code
 
 
 async def test_trailers_of_a_signed_body_are_signed(
@@ -449,55 +488,60 @@ async def test_trailers_of_a_signed_body_are_signed(
         "x-amz-decoded-content-length": "3",
         "x-amz-trailer": "x-amz-checksum-crc32",
     }
-    raw = chunked(b"abc", [3], signer=signer(), trailers={"x-amz-checksum-crc32": b64("CRC32", b"abc")})
+    raw = chunked(
+        b"abc", [3], signer=signer(), trailers={"x-amz-checksum-crc32": checksum_of("CRC32", b"abc")}
+    )
     start = raw.index(b"x-amz-trailer-signature")
-    for bad in (raw[:start] + b"\r\n", raw[: start + 24] + b"0" * 64 + b"\r\n\r\n"):
-        error = await refused(authenticated(body_of([bad], headers), signer()))
+    without_signature = raw[:start] + b"\r\n"
+    with_wrong_signature = raw[:start] + b"x-amz-trailer-signature:" + b"0" * 64 + b"\r\n\r\n"
+
+    for tampered in (without_signature, with_wrong_signature):
+        error = await refused(authenticated(body_of([tampered], headers), signer()))
         assert error.code == "SignatureDoesNotMatch"
 
 
-@shared
+@with_fixtures
 @given(raw=st.binary(max_size=300), framing=st.sampled_from([SIGNED, SIGNED_TRAILER, UNSIGNED_TRAILER]))
 async def test_no_bytes_break_the_decoder(body_of: Any, signer: Any, raw: bytes, framing: str) -> None:
     headers = {"x-amz-content-sha256": framing, "x-amz-decoded-content-length": "3"}
-    got, status = await outcome(authenticated(body_of([raw], headers), signer()))
-    assert got is not None or status in (400, 403)
+    result = await data_or_error(authenticated(body_of([raw], headers), signer()))
+    assert isinstance(result, bytes) or result.status in (400, 403)
 
 
 # --- many small chunks ------------------------------------------------------------------------------
 
 
-def tiny(count: int, size: int = 1) -> bytes:
+def small_chunks(count: int, size: int = 1) -> bytes:
     return (b"%x\r\n%b\r\n" % (size, b"a" * size)) * count + b"0\r\n\r\n"
 
 
-async def test_a_body_of_chunks_of_one_byte_is_refused_early(body_of: Any) -> None:
-    raw = tiny(1_000_000)
-    taken = []
+async def test_body_of_one_byte_chunks_is_refused_early(body_of: Any) -> None:
+    raw = small_chunks(1_000_000)
+    piece_sizes = []
     headers = {**UNSIGNED_CHUNKS, "x-amz-decoded-content-length": "1000000"}
-    body = body_of([raw[at : at + 65536] for at in range(0, len(raw), 65536)], headers)
+    body = body_of(in_pieces(raw, 65536), headers)
 
     async def take() -> None:
         async for piece in body:
-            taken.append(len(piece))
+            piece_sizes.append(len(piece))
 
     with pytest.raises(S3Error) as caught:
         await take()
     assert caught.value.code == "InvalidChunkSizeError"
     assert caught.value.status == 403
-    assert sum(taken) <= FREE_CHUNKS
+    assert sum(piece_sizes) <= FREE_CHUNKS
 
 
 @pytest.mark.ci
 async def test_small_chunks_of_real_clients_are_accepted(body_of: Any) -> None:
     for count, size in ((FREE_CHUNKS, 1), (3 * FREE_CHUNKS, BYTES_PER_CHUNK)):
         headers = {**UNSIGNED_CHUNKS, "x-amz-decoded-content-length": str(count * size)}
-        assert await collect(body_of([tiny(count, size)], headers)) == b"a" * count * size
+        assert await collect(body_of([small_chunks(count, size)], headers)) == b"a" * count * size
 
 
 async def test_event_loop_runs_while_many_small_chunks_are_decoded(body_of: Any) -> None:
     headers = {**UNSIGNED_CHUNKS, "x-amz-decoded-content-length": str(FREE_CHUNKS)}
-    reading = asyncio.ensure_future(collect(body_of([tiny(FREE_CHUNKS)], headers)))
+    reading = asyncio.ensure_future(collect(body_of([small_chunks(FREE_CHUNKS)], headers)))
     turns = 0
     while not reading.done():
         await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""Bodies in memory: how much documents, requests without a signature, and pieces of objects take together."""
+"""The memory budget of request bodies: documents, unsigned requests, and pieces of objects."""
 
 import asyncio
 import hashlib
@@ -18,12 +18,12 @@ pytestmark = pytest.mark.anyio
 
 LARGEST = 100_000
 SETTINGS = Settings(server=ServerSettings(limits=LimitSettings(xml_bytes=LARGEST)))
-SOMEBODY = Identity(account=Account(id="me", display_name=""))
+SIGNED_IN = Identity(account=Account(id="me", display_name=""))
 
 
 async def read(x: Exchange) -> Reply:
-    """Read the body as a document; who names itself has signed."""
-    identity = SOMEBODY if "x-me" in x.headers else ANONYMOUS
+    """Read the body as a document. A request with the header X-Me counts as signed."""
+    identity = SIGNED_IN if "x-me" in x.headers else ANONYMOUS
     x.body.authenticated(Authentication(identity=identity))
     return Reply(body=str(len(await x.body.read(LARGEST))).encode())
 
@@ -34,70 +34,81 @@ def head(*, signed: bool) -> bytes:
 
 
 def test_unsigned_requests_get_a_quarter_of_the_budget():
-    documents = BodyBudget(LARGEST)
-    quarter = documents.limit // UNSIGNED_SHARE
-    documents.take(quarter, "")
+    budget = BodyBudget(LARGEST)
+    quarter = budget.limit // UNSIGNED_SHARE
+
+    budget.take(quarter, "")
     with pytest.raises(S3Error) as caught:
-        documents.take(1, "")
+        budget.take(1, "")
     assert caught.value.code == "SlowDown"
     assert caught.value.status == 503
-    documents.take(documents.limit - quarter, "me")
+
+    budget.take(budget.limit - quarter, "me")
     with pytest.raises(S3Error):
-        documents.take(1, "me")
-    documents.give_back(quarter, "")
-    documents.take(quarter, "me")
-    assert documents.held == documents.limit
+        budget.take(1, "me")
+
+    budget.give_back(quarter, "")
+    budget.take(quarter, "me")
+    assert budget.held == budget.limit
 
 
 def test_spare_memory_is_limited_and_only_for_accounts_that_use_little():
-    documents = BodyBudget(LARGEST)
-    documents.take(documents.limit, "me")
-    documents.take(LARGEST, "")
+    budget = BodyBudget(LARGEST)
+    budget.take(budget.limit, "me")
+
+    budget.take(LARGEST, "")
     for account in ("me", ""):
         with pytest.raises(S3Error):
-            documents.take(1, account)
-    documents.take(LARGEST, "other")
+            budget.take(1, account)
+
+    budget.take(LARGEST, "other")
     with pytest.raises(S3Error):
-        documents.take(1, "third")
+        budget.take(1, "third")
 
 
 @pytest.mark.parametrize("signed", [False, True])
 async def test_unfinished_documents_take_no_more_than_the_budget(serve: Any, signed: bool) -> None:
-    """Clients that never finish are answered 503 beyond it; when they are gone all is as before."""
+    """Uploads beyond the budget get 503. The budget is free again after the clients have disconnected."""
     fitting = MAX_DOCUMENTS if signed else MAX_DOCUMENTS // UNSIGNED_SHARE
-    whole = b"a" * LARGEST
+    document = b"a" * LARGEST
     async with serve(read, SETTINGS) as wire, asyncio.timeout(60):
         async with AsyncExitStack() as stack:
-            answered = set()
+            unanswered = set()
             for _ in range(2 * fitting):
                 reader, writer = await wire.connect()
                 stack.callback(writer.close)
-                writer.write(head(signed=signed) + whole[1:])
+                writer.write(head(signed=signed) + document[1:])  # one byte is missing
                 await writer.drain()
-                answered.add(asyncio.ensure_future(reader.readline()))
-            stack.callback(lambda: [task.cancel() for task in answered])
-            while len(answered) > fitting:
-                done, answered = await asyncio.wait(answered, return_when="FIRST_COMPLETED")
-                assert {task.result() for task in done} == {b"HTTP/1.1 503 Service Unavailable\r\n"}
+                unanswered.add(asyncio.ensure_future(reader.readline()))
+            stack.callback(lambda: [task.cancel() for task in unanswered])
+
+            while len(unanswered) > fitting:
+                answered, unanswered = await asyncio.wait(unanswered, return_when="FIRST_COMPLETED")
+                assert {task.result() for task in answered} == {b"HTTP/1.1 503 Service Unavailable\r\n"}
             if not signed:
-                assert (await wire.send(head(signed=True), whole)).endswith(b"\r\n\r\n100000")
-        while not (await wire.send(head(signed=signed), whole)).endswith(b"\r\n\r\n100000"):
-            await asyncio.sleep(0)  # the server has yet to see that the others are gone
+                signed_reply = await wire.send(head(signed=True), document)
+                assert signed_reply.endswith(b"\r\n\r\n100000")
+
+        while not (await wire.send(head(signed=signed), document)).endswith(b"\r\n\r\n100000"):
+            await asyncio.sleep(0)  # the server has not noticed the disconnects yet
 
 
 async def test_memory_of_a_request_is_returned_however_it_ends(serve: Any) -> None:
-    """More documents than fit at once, one after another: read, broken off, or failed."""
+    """The requests fail one after another. Together, their documents exceed the budget."""
 
-    async def fails(x: Exchange) -> Reply:
+    async def read_and_fail(x: Exchange) -> Reply:
         await read(x)
-        raise {"error": S3Error("AccessDenied"), "fault": ValueError()}[x.headers["x-end"]]
+        if x.headers["x-end"] == "error":
+            raise S3Error("AccessDenied")
+        raise ValueError
 
-    whole = b"a" * LARGEST
-    async with serve(fails, SETTINGS) as wire:
-        for end, status in (("error", b"403"), ("fault", b"500")):
-            request = head(signed=False).replace(b"\r\n\r\n", b"\r\nX-End: %b\r\n\r\n" % end.encode())
+    document = b"a" * LARGEST
+    async with serve(read_and_fail, SETTINGS) as wire:
+        for end, status in ((b"error", b"403"), (b"fault", b"500")):
+            request = head(signed=False).replace(b"\r\n\r\n", b"\r\nX-End: %b\r\n\r\n" % end)
             for _ in range(MAX_DOCUMENTS):
-                assert (await wire.send(request, whole)).split()[1] == status
+                reply = await wire.send(request, document)
+                assert reply.split()[1] == status
 
 
 OBJECT = b"a" * 3_000_000
@@ -120,19 +131,24 @@ async def test_objects_beyond_the_budget_come_in_small_pieces(serve: Any, monkey
 
 
 @pytest.mark.parametrize(
-    ("used", "size", "whole"), [(0, 4, True), (1, 4, False), (1, 1, True), (2, 1, False)]
+    ("used_percent", "body_mib", "is_reserved"),
+    [(0, 4, True), (50, 4, False), (50, 1, True), (100, 1, False)],
 )
-async def test_large_piece_is_reserved_only_with_ample_memory(used: int, size: int, *, whole: bool) -> None:
-    """``used``: halves of the budget; ``size``: of the body, in MiB."""
-    data = bytes(size << 20)
+async def test_large_piece_is_reserved_only_with_ample_memory(
+    used_percent: int, body_mib: int, *, is_reserved: bool
+) -> None:
+    data = bytes(body_mib << 20)
 
     async def receive() -> dict[str, Any]:
         return {"type": "http.request", "body": data, "more_body": False}
 
-    pieces = BodyBudget(LARGEST)
-    pieces.pieces = used * pieces.max_pieces // 2
-    body = RequestBody(receive, "PUT", {"content-length": str(len(data))}, len(data), pieces)
-    assert (await body.whole() is not None) == whole
+    budget = BodyBudget(LARGEST)
+    budget.pieces = budget.max_pieces * used_percent // 100
+    body = RequestBody(receive, "PUT", {"content-length": str(len(data))}, len(data), budget)
+
+    piece = await body.whole()
+
+    assert (piece is not None) == is_reserved
 
 
 @pytest.mark.parametrize("end", ["stored", "refused", "client gone"])
@@ -161,7 +177,8 @@ async def test_budget_is_as_before_after_an_upload(serve: Any, end: str) -> None
             writer.close()
             await ended.wait()
         else:
-            assert (await wire.send(PUT, OBJECT)).split()[1] == {"stored": b"200", "refused": b"403"}[end]
+            reply = await wire.send(PUT, OBJECT)
+            assert reply.split()[1] == (b"200" if end == "stored" else b"403")
         while wire.state.connections:
             await asyncio.sleep(0)
     assert budgets[0].pieces == 0

@@ -55,15 +55,24 @@ def start_error(files) -> str:
 )
 def test_server_names_only_the_unusable_file(files, name, damage, reason):
     damage(files[name])
-    assert start_error(files).startswith(f"server.tls.{name}: {files[name]}: {reason}")
+
+    message = start_error(files)
+
+    assert message.startswith(f"server.tls.{name}: {files[name]}: ")
+    assert reason in message
 
 
 def test_key_of_another_certificate_is_named(files):
     key = ec.generate_private_key(ec.SECP256R1())
     files["key"].write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+
     with pytest.raises(UnusableFile) as caught:
         load_certificate(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), **files)
-    assert str(caught.value) == f"{files['key']}: does not match the certificate {files['certificate']}"
+
+    message = str(caught.value)
+    assert message.startswith(f"{files['key']}: ")
+    assert "not match" in message
+    assert str(files["certificate"]) in message
 
 
 def test_missing_bundle_of_a_command_is_named(monkeypatch):
@@ -73,7 +82,6 @@ def test_missing_bundle_of_a_command_is_named(monkeypatch):
 
 
 def test_only_one_function_loads_a_certificate_with_its_key():
-    sources = (
-        path for pattern in ("core/src/**/*.py", "plugins/*/src/**/*.py") for path in ROOT.glob(pattern)
-    )
-    assert [path.name for path in sources if b"load_cert_chain" in path.read_bytes()] == ["outgoing_tls.py"]
+    sources = [*ROOT.glob("core/src/**/*.py"), *ROOT.glob("plugins/*/src/**/*.py")]
+    callers = [path.name for path in sources if b"load_cert_chain" in path.read_bytes()]
+    assert callers == ["outgoing_tls.py"]

@@ -13,26 +13,28 @@ offsets = st.sampled_from([None, -1000, 0, 1000])
 
 
 def headers_of(
-    match: str | None, none: str | None, modified: int | None, unmodified: int | None
+    match: str | None, none_match: str | None, modified: int | None, unmodified: int | None
 ) -> dict[str, str]:
     pairs = {
         "if-match": match,
-        "if-none-match": none,
+        "if-none-match": none_match,
         "if-modified-since": None if modified is None else http_date(MODIFIED + modified),
         "if-unmodified-since": None if unmodified is None else http_date(MODIFIED + unmodified),
     }
     return {name: value for name, value in pairs.items() if value is not None}
 
 
-def model(match: str | None, none: str | None, modified: int | None, unmodified: int | None) -> int:
+def status_by_rfc(
+    match: str | None, none_match: str | None, modified: int | None, unmodified: int | None
+) -> int:
     """RFC 9110 section 13.2.2, step by step."""
     if match is not None:
         if "abc" not in match and match != "*":
             return 412
     elif unmodified is not None and unmodified < 0:
         return 412
-    if none is not None:
-        return 304 if "abc" in none or none == "*" else 200
+    if none_match is not None:
+        return 304 if "abc" in none_match or none_match == "*" else 200
     if modified is not None and modified >= 0:
         return 304
     return 200
@@ -40,12 +42,18 @@ def model(match: str | None, none: str | None, modified: int | None, unmodified:
 
 @given(matches, matches, offsets, offsets)
 def test_reads_follow_the_precedence_of_the_rfc(
-    match: str | None, none: str | None, modified: int | None, unmodified: int | None
+    match: str | None, none_match: str | None, modified: int | None, unmodified: int | None
 ) -> None:
     """Wire trap 32"""
-    verdict = decide(headers_of(match, none, modified, unmodified), ETAG, MODIFIED)
-    status = 200 if verdict is None else 304 if verdict.not_modified else 412
-    assert status == model(match, none, modified, unmodified)
+    verdict = decide(headers_of(match, none_match, modified, unmodified), ETAG, MODIFIED)
+
+    if verdict is None:
+        status = 200
+    elif verdict.not_modified:
+        status = 304
+    else:
+        status = 412
+    assert status == status_by_rfc(match, none_match, modified, unmodified)
 
 
 def test_dates_have_whole_seconds() -> None:
@@ -65,6 +73,8 @@ def test_copy_sources_answer_412_and_name_the_condition() -> None:
     assert caught.value.code == "PreconditionFailed"
     assert caught.value.status == 412
     assert caught.value.elements == {"Condition": "x-amz-copy-source-If-None-Match"}
+
+    # If-Match is a condition for the destination, so this does not raise.
     check_copy_source({"if-match": '"other"', "x-amz-copy-source-if-match": "abc"}, ETAG, MODIFIED)
 
 
@@ -92,12 +102,12 @@ def test_unsupported_write_conditions_are_not_implemented(headers: dict[str, str
     assert caught.value.status == 501
 
 
-def test_an_empty_if_match_matches_nothing_and_is_refused() -> None:
+def test_write_with_empty_if_match_is_refused() -> None:
     with pytest.raises(S3Error):
         write_condition({"if-match": '""'})
 
 
-def test_etags_come_quoted_or_not() -> None:
+def test_etags_are_parsed_with_or_without_quotes() -> None:
     """Wire trap 32"""
     assert etags('"a", b ,W/"c"') == ("a", "b", "c")
     assert etags('"a", *') == ("*",)

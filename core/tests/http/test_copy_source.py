@@ -29,11 +29,11 @@ from hypothesis import strategies as st
     ],
 )
 def test_source_is_url_decoded_and_a_bare_plus_is_a_space(header, bucket, key, version):
-    """Wire trap 34; of the plus: https://github.com/aws/aws-cli/issues/614."""
+    """Wire trap 34. For the plus sign, see https://github.com/aws/aws-cli/issues/614."""
     assert parse_copy_source(header) == SourceAddress(bucket, key, version)
 
 
-def test_a_plus_can_be_read_as_itself():
+def test_literal_plus_keeps_the_plus_sign():
     assert parse_copy_source("bucket/a+b%20c", literal_plus=True).key == "a+b c"
 
 
@@ -53,7 +53,7 @@ def test_source_key_is_bounded():
     assert caught.value.code == "KeyTooLongError"
 
 
-def test_access_points_are_not_built():
+def test_access_point_as_source_is_not_implemented():
     with pytest.raises(S3Error) as caught:
         parse_copy_source("arn:aws:s3:us-west-2:123456789012:accesspoint/my-access-point/object/key")
     assert caught.value.code == "NotImplemented"

@@ -1,4 +1,4 @@
-"""What the services beside S3 share, over HTTP, by a client that signs for IAM by hand."""
+"""The signature checks that the APIs other than S3 share, tested with a request to STS."""
 
 from collections.abc import AsyncIterator
 

@@ -1,4 +1,5 @@
 import asyncio
+import contextlib
 import logging
 from collections.abc import AsyncIterator
 from typing import Any
@@ -19,7 +20,7 @@ pytestmark = [
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])
 def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
-    """The server runs on uvloop where there is one, and on asyncio elsewhere."""
+    """The server runs on uvloop if it is installed, and on asyncio otherwise."""
     return "asyncio", {"use_uvloop": request.param}
 
 
@@ -49,7 +50,16 @@ def parse(raw: bytes) -> tuple[int, dict[str, str], bytes]:
     return int(status.split()[1]), headers, body
 
 
-async def test_an_exchange_holds_the_facts_of_the_request(serve: Any) -> None:
+async def read_until_closed(reader: asyncio.StreamReader) -> bytes:
+    """Read until the server closes or resets the connection."""
+    raw = b""
+    with contextlib.suppress(ConnectionError):
+        while piece := await asyncio.wait_for(reader.read(1000), 60):
+            raw += piece
+    return raw
+
+
+async def test_exchange_holds_the_facts_of_the_request(serve: Any) -> None:
     seen: list[Exchange] = []
 
     async def answer(x: Exchange) -> Reply:
@@ -62,6 +72,7 @@ async def test_an_exchange_holds_the_facts_of_the_request(serve: Any) -> None:
     )
     async with serve(answer) as wire:
         status, headers, body = parse(await wire.send(request))
+
     (x,) = seen
     assert status == 200
     assert headers["x"] == "y"
@@ -99,7 +110,7 @@ async def test_every_reply_names_date_server_and_request(serve: Any) -> None:
             assert headers["x-amz-id-2"]
 
 
-async def test_an_error_is_a_document_with_resource_and_ids(serve: Any) -> None:
+async def test_error_is_a_document_with_resource_and_ids(serve: Any) -> None:
     """Wire trap 37"""
 
     async def answer(x: Exchange) -> Reply:
@@ -119,7 +130,7 @@ async def test_an_error_is_a_document_with_resource_and_ids(serve: Any) -> None:
     assert root.findtext("HostId") == headers["x-amz-id-2"]
 
 
-async def test_an_error_on_head_has_no_body(serve: Any) -> None:
+async def test_error_reply_to_head_has_no_body(serve: Any) -> None:
     """Wire trap 37"""
 
     async def answer(x: Exchange) -> Reply:
@@ -133,7 +144,7 @@ async def test_an_error_on_head_has_no_body(serve: Any) -> None:
     assert "transfer-encoding" not in headers
 
 
-async def test_an_unexpected_exception_is_logged_and_answered(serve: Any, caplog: Any) -> None:
+async def test_unexpected_exception_is_logged_and_answered_with_500(serve: Any, caplog: Any) -> None:
     async def answer(x: Exchange) -> Reply:
         raise ZeroDivisionError("secret detail")
 
@@ -167,8 +178,8 @@ async def test_bodiless_statuses_have_no_body_and_no_length(serve: Any, status: 
         return Reply(status=status, headers={"etag": '"e"'}, body=b"dropped")
 
     async with serve(answer) as wire:
-        got, headers, body = parse(await wire.send(GET))
-    assert got == status
+        received_status, headers, body = parse(await wire.send(GET))
+    assert received_status == status
     assert body == b""
     assert headers.keys().isdisjoint({"content-length", "transfer-encoding"})
 
@@ -184,14 +195,17 @@ async def test_streams_are_sent_with_their_length_or_chunked(serve: Any) -> None
         _, headers, body = parse(await wire.send(GET.replace(b"?x=1", b"")))
         assert headers["content-length"] == "6"
         assert body == b"abcdef"
+
         _, headers, body = parse(await wire.send(GET))
         assert headers["transfer-encoding"] == "chunked"
         assert body == b"3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n"
+
         _, headers, body = parse(await wire.send(GET.replace(b"1.1", b"1.0")))
         assert headers["connection"] == "close"
         assert body == b"abcdef"
         assert "transfer-encoding" not in headers
-    assert [s.closed for s in streams] == [1, 1, 1]
+
+    assert [stream.closed for stream in streams] == [1, 1, 1]
 
 
 async def test_empty_first_piece_does_not_end_a_chunked_reply(serve: Any) -> None:
@@ -204,7 +218,7 @@ async def test_empty_first_piece_does_not_end_a_chunked_reply(serve: Any) -> Non
 
 
 @pytest.mark.parametrize("length", [None, 6])
-async def test_a_stream_that_fails_never_looks_complete(serve: Any, length: int | None, caplog: Any) -> None:
+async def test_stream_that_fails_never_looks_complete(serve: Any, length: int | None, caplog: Any) -> None:
     stream = Stream(b"abc", b"def", then=ValueError("damaged"))
 
     async def answer(x: Exchange) -> Reply:
@@ -213,14 +227,10 @@ async def test_a_stream_that_fails_never_looks_complete(serve: Any, length: int 
     async with serve(answer) as wire:
         reader, writer = await wire.connect()
         writer.write(GET)
-        raw = b""
-        try:
-            while piece := await asyncio.wait_for(reader.read(1000), 60):
-                raw += piece
-        except ConnectionError:
-            pass
+        raw = await read_until_closed(reader)
         writer.close()
-    body = parse(raw)[2] if raw else b""
+
+    _, _, body = raw.partition(b"\r\n\r\n")
     assert b"def" not in body or length is None
     assert not body.endswith(b"0\r\n\r\n")
     assert stream.closed == 1
@@ -229,7 +239,7 @@ async def test_a_stream_that_fails_never_looks_complete(serve: Any, length: int 
 
 
 @pytest.mark.parametrize("pieces", [(b"abc",), (b"abc", b"defgh")])
-async def test_a_stream_of_another_length_never_looks_complete(
+async def test_stream_of_the_wrong_length_never_looks_complete(
     serve: Any, pieces: tuple[bytes, ...], caplog: Any
 ) -> None:
     async def answer(x: Exchange) -> Reply:
@@ -238,17 +248,14 @@ async def test_a_stream_of_another_length_never_looks_complete(
     async with serve(answer) as wire:
         reader, writer = await wire.connect()
         writer.write(GET)
-        raw = b""
-        try:
-            while piece := await asyncio.wait_for(reader.read(1000), 60):
-                raw += piece
-        except ConnectionError:
-            pass
+        raw = await read_until_closed(reader)
         writer.close()
-    assert len(parse(raw)[2] if raw else b"") < 6
+
+    _, _, body = raw.partition(b"\r\n\r\n")
+    assert len(body) < 6
 
 
-async def test_a_client_that_leaves_ends_the_stream(serve: Any, caplog: Any) -> None:
+async def test_disconnect_closes_the_reply_stream(serve: Any, caplog: Any) -> None:
     caplog.set_level(logging.DEBUG, "bleepstore.s3")
     done = asyncio.Event()
 
@@ -273,7 +280,7 @@ async def test_a_client_that_leaves_ends_the_stream(serve: Any, caplog: Any) -> 
     assert not caplog.records
 
 
-async def test_a_client_that_leaves_in_its_body_is_an_incomplete_body(serve: Any) -> None:
+async def test_disconnect_within_the_body_is_an_incomplete_body(serve: Any) -> None:
     """Wire trap 3"""
     errors: asyncio.Queue[S3Error] = asyncio.Queue()
 
@@ -292,6 +299,7 @@ async def test_a_client_that_leaves_in_its_body_is_an_incomplete_body(serve: Any
         assert status == 400
         assert b"<Code>IncompleteBody</Code>" in body
         assert (await errors.get()).code == "IncompleteBody"
+
         _, writer = await wire.connect()
         writer.write(put)
         await writer.drain()
@@ -300,7 +308,7 @@ async def test_a_client_that_leaves_in_its_body_is_an_incomplete_body(serve: Any
 
 
 @pytest.mark.parametrize("value", ["a\r\nx-evil: 1", "a\nb", "a\0b", "\u4e2d"])
-async def test_a_header_value_cannot_split_the_reply(serve: Any, value: str) -> None:
+async def test_header_value_cannot_split_the_reply(serve: Any, value: str) -> None:
     async def answer(x: Exchange) -> Reply:
         return Reply(headers={"content-disposition": value}, body=b"data")
 
@@ -311,7 +319,7 @@ async def test_a_header_value_cannot_split_the_reply(serve: Any, value: str) -> 
     assert "x-evil" not in headers
 
 
-async def test_observers_are_told_what_was_written(serve: Any) -> None:
+async def test_observers_get_the_status_and_size_of_each_reply(serve: Any) -> None:
     replies = {
         "/whole": Reply(body=Stream(b"abc", b"def"), length=6),
         "/unwritable-header": Reply(headers={"content-disposition": "a\nb"}, body=b"data"),
@@ -324,12 +332,12 @@ async def test_observers_are_told_what_was_written(serve: Any) -> None:
 
     async with serve(answer, observers=[ended.append]) as wire:
         received = [parse(await wire.send(GET.replace(b"/b/k", path.encode()))) for path in replies]
-    assert [(e.exchange.raw_path, e.status, e.whole) for e in ended] == [
+    assert [(reply.exchange.raw_path, reply.status, reply.whole) for reply in ended] == [
         ("/whole", 200, True),
         ("/unwritable-header", 400, True),
         ("/no-body", 304, True),
     ]
-    assert [e.sent for e in ended] == [len(body) for _, _, body in received]
+    assert [reply.sent for reply in ended] == [len(body) for _, _, body in received]
 
 
 async def test_observers_are_told_which_rule_refused_a_request(serve: Any) -> None:
@@ -339,12 +347,12 @@ async def test_observers_are_told_which_rule_refused_a_request(serve: Any) -> No
         x.refusal = "statement 1 of the bucket policy denies s3:GetObject"
         if x.raw_path == "/refused":
             raise S3Error("AccessDenied")
-        return Reply()  # what was refused was a question beside the request
+        return Reply()  # only an optional permission was refused
 
     async with serve(answer, observers=[ended.append]) as wire:
         for path in (b"/refused", b"/allowed"):
             await wire.send(GET.replace(b"/b/k", path))
-    assert [e.refusal for e in ended] == ["statement 1 of the bucket policy denies s3:GetObject", ""]
+    assert [reply.refusal for reply in ended] == ["statement 1 of the bucket policy denies s3:GetObject", ""]
 
 
 async def test_observers_are_told_that_a_reply_broke_off(serve: Any) -> None:
@@ -356,11 +364,11 @@ async def test_observers_are_told_that_a_reply_broke_off(serve: Any) -> None:
     async with serve(answer, observers=[ended.put_nowait]) as wire:
         _, writer = await wire.connect()
         writer.write(GET)
-        told = await asyncio.wait_for(ended.get(), 60)
+        reply = await asyncio.wait_for(ended.get(), 60)
         writer.close()
-    assert told.status == 200
-    assert told.whole is False
-    assert told.sent == 6
+    assert reply.status == 200
+    assert reply.whole is False
+    assert reply.sent == 6
 
 
 async def test_own_paths_go_to_the_other_application(serve: Any) -> None:
@@ -374,7 +382,8 @@ async def test_own_paths_go_to_the_other_application(serve: Any) -> None:
             (b"localhost", b"/_bleepstore2/x", b"s3"),
         ):
             request = b"GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n" % (path, host)
-            assert parse(await wire.send(request))[2] == body
+            _, _, received = parse(await wire.send(request))
+            assert received == body
 
 
 async def test_bad_queries_and_headers_are_errors_of_the_client(serve: Any) -> None:
@@ -408,8 +417,8 @@ async def test_forwarded_facts_reach_the_exchange(serve: Any) -> None:
     request = GET.replace(b"\r\nConnection", forwarded)
     proxies = ("127.0.0.0/8",)
     trusting = Settings(server=ServerSettings(trusted_proxies=proxies))
-    host_too = Settings(server=ServerSettings(trusted_proxies=proxies, trust_forwarded_host=True))
-    for settings in (host_too, trusting, Settings()):
+    trusting_with_host = Settings(server=ServerSettings(trusted_proxies=proxies, trust_forwarded_host=True))
+    for settings in (trusting_with_host, trusting, Settings()):
         async with serve(answer, settings) as wire:
             await wire.send(request)
     assert seen == [

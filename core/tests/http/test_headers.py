@@ -48,8 +48,9 @@ def test_query_names_and_values_are_decoded_strictly() -> None:
         assert caught.value.code == "InvalidURI"
 
 
-def test_the_number_of_query_parameters_is_bounded() -> None:
-    assert len(parse_query("&".join(f"a{n}" for n in range(MAX_QUERY_PARAMETERS)))) == MAX_QUERY_PARAMETERS
+def test_number_of_query_parameters_is_bounded() -> None:
+    longest = "&".join(f"a{number}" for number in range(MAX_QUERY_PARAMETERS))
+    assert len(parse_query(longest)) == MAX_QUERY_PARAMETERS
     with pytest.raises(S3Error):
         parse_query("a&" * MAX_QUERY_PARAMETERS * 2)
 
@@ -72,7 +73,7 @@ def test_dates_are_read_as_written(second: int) -> None:
     assert parse_http_date(iso_time(second * 1000)) == second * 1000
 
 
-def test_the_three_forms_of_http_dates_are_read() -> None:
+def test_all_three_http_date_formats_are_parsed() -> None:
     for text in (
         "Sun, 06 Nov 1994 08:49:37 GMT",
         "Sunday, 06-Nov-94 08:49:37 GMT",
@@ -89,34 +90,32 @@ def test_no_text_breaks_the_date_parser(text: str) -> None:
     assert parse_http_date(text + "Z") is None
 
 
-def test_a_number_beyond_all_numbers_is_no_date() -> None:
+def test_date_with_an_overflowing_number_is_ignored() -> None:
     assert parse_http_date("Sun, 99999999999 Nov 1994 08:49:37 GMT") is None
     assert parse_http_date("Sun Nov  6 08:49:99999999999 1994") is None
 
 
 def test_user_metadata_is_kept_with_lower_case_names() -> None:
     """Wire trap 28"""
-    raw = "é".encode().decode("latin-1")
-    assert user_metadata({"x-amz-meta-a": "1", "x-amz-meta-b": raw, "x": "y"}) == {"a": "1", "b": "é"}
-    assert user_metadata({"x-amz-meta-a": "=?UTF-8?B?w6k=?=", "x-amz-meta-b": "=?UTF-8?Q?=C3=A9_x?="}) == {
-        "a": "é",
-        "b": "é x",
-    }
-    assert user_metadata({"x-amz-meta-a": "=?nonsense?B?!?=", "x-amz-meta-b": "\u00e9"}) == {
-        "a": "=?nonsense?B?!?=",
-        "b": "é",
-    }
+    raw_utf8 = {"x-amz-meta-a": "1", "x-amz-meta-b": "é".encode().decode("latin-1"), "x": "y"}
+    assert user_metadata(raw_utf8) == {"a": "1", "b": "é"}
+
+    encoded_words = {"x-amz-meta-a": "=?UTF-8?B?w6k=?=", "x-amz-meta-b": "=?UTF-8?Q?=C3=A9_x?="}
+    assert user_metadata(encoded_words) == {"a": "é", "b": "é x"}
+
+    undecodable = {"x-amz-meta-a": "=?nonsense?B?!?=", "x-amz-meta-b": "\u00e9"}
+    assert user_metadata(undecodable) == {"a": "=?nonsense?B?!?=", "b": "é"}
 
 
 @pytest.mark.parametrize(
     "word", ["=?unicode_escape?q?=5Cud800?=", "=?unicode_escape?q?=5C%?=", "=?utf-7?q?+2AA-?="]
 )
-def test_an_encoded_word_that_says_no_text_is_kept_as_it_is(word: str) -> None:
+def test_encoded_word_that_is_not_valid_text_is_stored_unchanged(word: str) -> None:
     assert user_metadata({"x-amz-meta-a": word}) == {"a": word}
 
 
 @given(st.text(st.characters(exclude_categories=("Cs",)), max_size=300))
-def test_metadata_values_survive_the_way_out_and_in(value: str) -> None:
+def test_metadata_value_survives_encoding_and_decoding(value: str) -> None:
     """Wire trap 28"""
     header = metadata_headers({"a": value})["x-amz-meta-a"]
     assert header.isascii()
@@ -175,6 +174,7 @@ def test_archives_are_labels_if_the_server_accepts_them() -> None:
     headers = {"x-amz-storage-class": "GLACIER"}
     with pytest.raises(S3Error, match=r"storage.cold_classes: accept"):
         reject_unsupported_headers(headers, Settings())
+
     accepting = Settings(storage=StorageSettings(cold_classes="accept"))
     reject_unsupported_headers(headers, accepting)
     assert object_attributes(headers).storage_class == "GLACIER"
@@ -187,7 +187,7 @@ def test_archives_are_labels_if_the_server_accepts_them() -> None:
         {"x-amz-write-offset-bytes": "0"},
     ],
 )
-def test_headers_for_what_is_not_built_are_refused(headers: dict[str, str]) -> None:
+def test_headers_of_unimplemented_features_are_refused(headers: dict[str, str]) -> None:
     """Wire trap 50"""
     with pytest.raises(S3Error) as caught:
         reject_unsupported_headers(headers, Settings())
@@ -204,14 +204,19 @@ def test_forwarded_headers_are_believed_from_trusted_proxies_only() -> None:
         "x-forwarded-proto": "https",
         "x-forwarded-for": "6.6.6.6, 1.2.3.4, 10.0.0.2",
     }
+
     headers = dict(sent)
     assert proxies.origin("10.0.0.1", "http", headers) == ("1.2.3.4", "https")
     assert headers["host"] == "s3.example.com"
+
     headers = dict(sent)
     assert proxies.origin("9.9.9.9", "http", headers) == ("9.9.9.9", "http")
     assert headers == sent
-    assert TrustedProxies(("10.0.0.1",)).origin("10.0.0.1", "http", headers) == ("10.0.0.2", "https")
-    assert headers == sent, "a host that nobody vouches for"
+
+    without_trust_host = TrustedProxies(("10.0.0.1",))
+    assert without_trust_host.origin("10.0.0.1", "http", headers) == ("10.0.0.2", "https")
+    assert headers == sent
+
     assert not TrustedProxies(())
     assert TrustedProxies(("10.0.0.0/8",)).trusts("::ffff:10.1.1.1")
     assert proxies.origin("::1", "http", {"x-forwarded-proto": "gopher"}) == ("::1", "http")

@@ -35,7 +35,7 @@ def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
 
 
 async def digest(x: Exchange) -> Reply:
-    """Answer with what the body was."""
+    """Answer with the path, and with the size and hash of the body."""
     seen = hashlib.sha256()
     size = 0
     async for piece in x.body:
@@ -44,12 +44,12 @@ async def digest(x: Exchange) -> Reply:
     return Reply(body=f"<{x.raw_path} {size} {seen.hexdigest()[:16]}>".encode())
 
 
-def told(path: str, data: bytes) -> bytes:
+def summary(path: str, data: bytes) -> bytes:
     return f"<{path} {len(data)} {hashlib.sha256(data).hexdigest()[:16]}>".encode()
 
 
-def cut_reads(monkeypatch: pytest.MonkeyPatch, size: int) -> None:
-    """Have connections receive so many bytes at once, at most."""
+def limit_reads(monkeypatch: pytest.MonkeyPatch, size: int) -> None:
+    """Limit each read of a connection to ``size`` bytes."""
     full = Receiver.get_buffer
 
     def cut(receiver: Receiver, sizehint: int) -> memoryview:
@@ -63,12 +63,12 @@ def cut_reads(monkeypatch: pytest.MonkeyPatch, size: int) -> None:
 async def test_body_is_whole_and_the_next_request_is_read(
     serve: Any, monkeypatch: Any, read: int, more: bytes
 ) -> None:
-    cut_reads(monkeypatch, read)
+    limit_reads(monkeypatch, read)
     request = HEAD % SIZE + more + b"\r\n" + DATA
     async with serve(digest) as wire:
         raw = await wire.send(request + request + END)
-    assert raw.count(told("/k", DATA)) == 2
-    assert raw.endswith(told("/end", b""))
+    assert raw.count(summary("/k", DATA)) == 2
+    assert raw.endswith(summary("/end", b""))
 
 
 @pytest.mark.parametrize("sent", [0, 1, MIN_IN_PLACE, SIZE // 2, SIZE - 1])
@@ -97,8 +97,8 @@ async def test_client_that_stops_within_a_body_is_timed_out(serve: Any) -> None:
     assert b"RequestTimeout" in raw
 
 
-async def test_body_of_a_request_that_waits_for_another(serve: Any) -> None:
-    """The first is answered when the whole body of the second is there, as far as it is taken."""
+async def test_body_of_a_pipelined_request_arrives_whole(serve: Any) -> None:
+    """The first request is answered only after the client has written the body of the second."""
     go_on = asyncio.Event()
 
     async def answer(x: Exchange) -> Reply:
@@ -114,22 +114,24 @@ async def test_body_of_a_request_that_waits_for_another(serve: Any) -> None:
         go_on.set()
         raw = await reader.read()
         writer.close()
-    assert raw.index(told("/first", b"")) < raw.index(told("/k", DATA)) < raw.index(told("/end", b""))
+    assert (
+        raw.index(summary("/first", b"")) < raw.index(summary("/k", DATA)) < raw.index(summary("/end", b""))
+    )
 
 
 @pytest.mark.parametrize("read", [10_007, 1 << 30])
-async def test_body_of_several_pieces_over_tls(
+async def test_body_of_several_pieces_arrives_whole_over_tls(
     serve: Any, monkeypatch: Any, tmp_path: Path, read: int
 ) -> None:
-    cut_reads(monkeypatch, read)
-    made = Authority.issue(tmp_path)
+    limit_reads(monkeypatch, read)
+    authority = Authority.issue(tmp_path)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(made.certificate, made.key)
+    context.load_cert_chain(authority.certificate, authority.key)
     data = DATA * 8
     async with serve(digest, certificate=context) as wire:
         raw = await wire.send(HEAD % len(data) + b"\r\n" + data + END)
-    assert told("/k", data) in raw
-    assert raw.endswith(told("/end", b""))
+    assert summary("/k", data) in raw
+    assert raw.endswith(summary("/end", b""))
 
 
 @pytest.mark.parametrize("taken", [0, 1, 2])
@@ -150,7 +152,7 @@ async def test_reply_before_the_end_of_a_body_is_received(serve: Any, taken: int
 
 
 async def test_no_memory_is_reserved_before_the_application_reads(serve: Any, monkeypatch: Any) -> None:
-    """Anybody can announce a large body; who may send one is decided first."""
+    """Any client can announce a large body, so the request is authorized first."""
     reserved = []
     monkeypatch.setattr(Receiver, "read_in_place", lambda _, memory: reserved.append(memory.size))
 
@@ -178,7 +180,9 @@ async def test_memory_of_a_body_that_broke_off_is_given_back(serve: Any) -> None
 
 
 @pytest.mark.parametrize(("missing", "kept"), [(MAX_DISCARDED, True), (MAX_DISCARDED + 1, False)])
-async def test_connection_of_a_handler_that_gave_up_a_piece(serve: Any, missing: int, kept: bool) -> None:
+async def test_connection_is_kept_if_the_rest_of_an_abandoned_body_is_small(
+    serve: Any, missing: int, kept: bool
+) -> None:
     """The next request is read if the missing bytes are few enough to be discarded."""
     budgets = []
 
@@ -195,17 +199,18 @@ async def test_connection_of_a_handler_that_gave_up_a_piece(serve: Any, missing:
     async with serve(impatient, timeouts=quick) as wire, asyncio.timeout(60):
         reader, writer = await wire.connect()
         writer.write(HEAD % SIZE + b"\r\n" + DATA[:-missing])
-        assert (await reader.readuntil(b"\r\n\r\n")).startswith(b"HTTP/1.1 202 ")
+        head = await reader.readuntil(b"\r\n\r\n")
+        assert head.startswith(b"HTTP/1.1 202 ")
         writer.write(DATA[-missing:] + END)
         rest = await reader.read()
         writer.close()
-    assert rest.endswith(told("/end", b"")) == kept
+    assert rest.endswith(summary("/end", b"")) == kept
     assert [budget.pieces for budget in budgets] == [0]
 
 
 async def test_piece_read_from_a_connection_is_not_copied(serve: Any, monkeypatch: Any) -> None:
     """The event loop holds the memory of a read until the connection has processed the read."""
-    taken = []
+    is_same_memory = []
     take = PieceMemory.take
 
     def watched(memory: PieceMemory) -> bytes:
@@ -213,15 +218,15 @@ async def test_piece_read_from_a_connection_is_not_copied(serve: Any, monkeypatc
         address = ctypes.addressof(lent)
         del lent
         piece = take(memory)
-        taken.append(id(piece) + bytes.__basicsize__ - 1 == address)
+        is_same_memory.append(id(piece) + bytes.__basicsize__ - 1 == address)
         return piece
 
     monkeypatch.setattr(PieceMemory, "take", watched)
     data = DATA * 8
     async with serve(digest) as wire:
         raw = await wire.send(HEAD % len(data) + b"\r\n" + data + END)
-    assert told("/k", data) in raw
-    assert all(taken)
+    assert summary("/k", data) in raw
+    assert all(is_same_memory)
 
 
 @pytest.mark.full

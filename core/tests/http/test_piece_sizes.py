@@ -9,20 +9,31 @@ MIB = 1024 * 1024
 READ = bytes(MIB // 4)
 
 
-@pytest.mark.parametrize(("size", "expected"), [(32, [1, 4, 4, *[1] * 23]), (31, [1] * 31)])
-async def test_only_upload_has_large_pieces_if_it_is_long_until_another_one_begins(size, expected):
+@pytest.mark.parametrize(
+    ("body_mib", "expected_mib"),
+    [
+        pytest.param(32, [1, 4, 4] + [1] * 23, id="long upload"),
+        pytest.param(31, [1] * 31, id="short upload"),
+    ],
+)
+async def test_long_upload_has_large_pieces_until_a_second_upload_begins(body_mib, expected_mib):
     budget = BodyBudget(MIB)
-    left = list(range(4 * size))
+    length = body_mib * MIB
+    unsent = length
 
     async def receive():
-        left.pop()
-        return {"type": "http.request", "body": READ, "more_body": bool(left)}
+        nonlocal unsent
+        assert unsent > 0, "received past the end"
+        unsent -= len(READ)
+        return {"type": "http.request", "body": READ, "more_body": unsent > 0}
 
-    body = RequestBody(receive, "PUT", {"content-length": str(size * MIB)}, size * MIB, budget)
-    sizes = []
+    body = RequestBody(receive, "PUT", {"content-length": str(length)}, length, budget)
+
+    pieces_mib = []
     async for data, verify in body.unverified():
         verify()
-        sizes.append(len(data) // MIB)
-        if len(sizes) == 3:
-            budget.pieces += MIB
-    assert sizes == expected
+        pieces_mib.append(len(data) // MIB)
+        if len(pieces_mib) == 3:
+            budget.pieces += MIB  # a second upload begins
+
+    assert pieces_mib == expected_mib

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 @pytest.fixture(params=[False, True], ids=["asyncio", "uvloop"])
 def anyio_backend(request: Any) -> tuple[str, dict[str, bool]]:
-    """The server runs on uvloop where there is one, and on asyncio elsewhere."""
+    """The server runs on uvloop if it is installed, and on asyncio otherwise."""
     return "asyncio", {"use_uvloop": request.param}
 
 
@@ -29,7 +29,7 @@ QUICK = Timeouts(header=0.05, body=0.05, reply=0.2, linger=0.3, linger_idle=0.1,
 
 
 async def echo(x: Exchange) -> Reply:
-    """Answer with what arrived."""
+    """Answer with the method, path and body of the request."""
     data = b"".join([piece async for piece in x.body])
     return Reply(headers={"x-path": x.raw_path}, body=f"{x.method} {x.raw_path} ".encode() + data)
 
@@ -39,7 +39,8 @@ async def early(x: Exchange) -> Reply:
     return Reply(status=403, body=b"no")
 
 
-def code_of(raw: bytes) -> tuple[int, str]:
+def status_and_code(raw: bytes) -> tuple[int, str]:
+    """Parse the last reply, which must be an error that closes the connection."""
     head, _, body = raw.rpartition(b"\r\n\r\n")
     status = int(head.rpartition(b"HTTP/1.1 ")[2][:3])
     assert b"Connection: close" in head
@@ -102,21 +103,25 @@ async def test_unparsable_request_is_answered_with_an_s3_error(
     serve: Any, raw: bytes, status: int, code: str
 ) -> None:
     async with serve(echo) as wire:
-        assert code_of(await wire.send(raw, half_close=False)) == (status, code)
+        reply = await wire.send(raw, half_close=False)
+    assert status_and_code(reply) == (status, code)
 
 
-async def test_a_megabyte_of_headers_is_refused_and_the_answer_arrives(serve: Any) -> None:
+async def test_megabyte_of_headers_is_refused_and_the_reply_arrives(serve: Any) -> None:
     async with serve(echo) as wire:
         pieces = [b"GET / HTTP/1.1\r\n", *[b"x-amz-meta-a: " + b"b" * 8000 + b"\r\n"] * 128]
-        assert code_of(await wire.send(*pieces)) == (400, "RequestHeaderSectionTooLarge")
+        raw = await wire.send(*pieces)
+    assert status_and_code(raw) == (400, "RequestHeaderSectionTooLarge")
 
 
 async def test_header_limits_are_those_configured(serve: Any) -> None:
     small = Settings(server=ServerSettings(limits=LimitSettings(header_bytes=200)))
     request = b"GET /k HTTP/1.1\r\n" + HOST + CLOSE + b"A: %s\r\n\r\n"
     async with serve(echo, small) as wire:
-        assert b"200 OK" in await wire.send(request % (b"b" * 100))
-        assert code_of(await wire.send(request % (b"b" * 200)))[1] == "RequestHeaderSectionTooLarge"
+        within_limit = await wire.send(request % (b"b" * 100))
+        over_limit = await wire.send(request % (b"b" * 200))
+    assert b"200 OK" in within_limit
+    assert status_and_code(over_limit) == (400, "RequestHeaderSectionTooLarge")
 
 
 async def test_raw_targets_reach_the_exchange_as_paths(serve: Any) -> None:
@@ -133,15 +138,15 @@ async def test_raw_targets_reach_the_exchange_as_paths(serve: Any) -> None:
             assert raw.endswith(b"GET " + path + b" ")
 
 
-async def test_a_connection_is_kept_and_requests_are_answered_in_order(serve: Any) -> None:
+async def test_pipelined_requests_are_answered_in_order(serve: Any) -> None:
     request = b"GET /%d HTTP/1.1\r\n" + HOST + b"\r\n"
     async with serve(echo) as wire:
         raw = await wire.send(
-            b"".join(request % n for n in range(MAX_PIPELINED)),
+            b"".join(request % number for number in range(MAX_PIPELINED)),
             b"GET /end HTTP/1.1\r\n" + HOST + CLOSE + b"\r\n",
         )
-    places = [raw.index(b"GET /%d " % n) for n in range(MAX_PIPELINED)]
-    assert places == sorted(places)
+    offsets = [raw.index(b"GET /%d " % number) for number in range(MAX_PIPELINED)]
+    assert offsets == sorted(offsets)
     assert raw.endswith(b"GET /end ")
     assert raw.count(b"HTTP/1.1 200") == MAX_PIPELINED + 1
 
@@ -150,41 +155,47 @@ async def test_pipelining_is_bounded(serve: Any) -> None:
     async with serve(echo) as wire:
         raw = await wire.send((b"GET / HTTP/1.1\r\n" + HOST + b"\r\n") * (MAX_PIPELINED + 50))
     assert raw.count(b"HTTP/1.1 200") == MAX_PIPELINED + 1
-    assert code_of(raw) == (503, "ServiceUnavailable")
+    assert status_and_code(raw) == (503, "ServiceUnavailable")
 
 
-async def test_a_refusal_keeps_its_place_behind_pipelined_requests(serve: Any) -> None:
+async def test_refusal_is_sent_after_the_replies_to_earlier_requests(serve: Any) -> None:
     async with serve(echo) as wire:
         raw = await wire.send(b"GET /1 HTTP/1.1\r\n" + HOST + b"\r\nBREW / HTTP/1.1\r\n\r\n")
     assert raw.index(b"GET /1 ") < raw.index(b"MethodNotAllowed")
-    assert code_of(raw) == (405, "MethodNotAllowed")
+    assert status_and_code(raw) == (405, "MethodNotAllowed")
 
 
 async def test_connections_over_the_limit_are_answered_503(serve: Any) -> None:
-    one = Settings(server=ServerSettings(limits=LimitSettings(connections=1)))
+    one_connection = Settings(server=ServerSettings(limits=LimitSettings(connections=1)))
 
     async def authenticated(x: Exchange) -> Reply:
         await authenticate(x)
         return Reply()
 
-    async with serve(authenticated, one) as wire:
+    async with serve(authenticated, one_connection) as wire:
         _, idle = await wire.connect()
         idle.write(b"GET / HTTP/1.1\r\n")
         while not wire.state.connections:
             await asyncio.sleep(0)
-        assert code_of(await wire.send(b"GET / HTTP/1.1\r\n" + HOST + b"\r\n")) == (503, "ServiceUnavailable")
+
+        raw = await wire.send(b"GET / HTTP/1.1\r\n" + HOST + b"\r\n")
+
+        assert status_and_code(raw) == (503, "ServiceUnavailable")
         idle.close()
 
 
 @pytest.mark.parametrize("upgrade", [b"h2c", b"websocket"])
 async def test_upgrades_are_ignored_and_the_body_is_whole(serve: Any, upgrade: bytes) -> None:
-    wish = b"Connection: Upgrade\r\nUpgrade: " + upgrade + b"\r\n"
+    upgrade_headers = b"Connection: Upgrade\r\nUpgrade: " + upgrade + b"\r\n"
     end = b"GET /end HTTP/1.1\r\n" + HOST + CLOSE + b"\r\n"
     async with serve(echo) as wire:
-        raw = await wire.send(b"PUT /k HTTP/1.1\r\n" + HOST + wish + b"Content-Length: 3\r\n\r\nabc" + end)
+        raw = await wire.send(
+            b"PUT /k HTTP/1.1\r\n" + HOST + upgrade_headers + b"Content-Length: 3\r\n\r\nabc" + end
+        )
         assert b"PUT /k abc" in raw
         assert raw.endswith(b"GET /end ")
-        raw = await wire.send(b"GET /k HTTP/1.1\r\n" + HOST + wish + b"\r\n", end)
+
+        raw = await wire.send(b"GET /k HTTP/1.1\r\n" + HOST + upgrade_headers + b"\r\n", end)
         assert b"GET /k " in raw
         assert raw.endswith(b"GET /end ")
 
@@ -200,14 +211,15 @@ async def test_trailers_of_http_chunks_add_no_headers(serve: Any) -> None:
     body = b"3\r\nabc\r\n0\r\nAuthorization: forged\r\n\r\n"
     request = b"POST / HTTP/1.1\r\n" + HOST + CLOSE + b"Transfer-Encoding: chunked\r\n\r\n" + body
     async with serve(answer) as wire:
-        assert (await wire.send(request)).endswith(b"abc")
+        raw = await wire.send(request)
+    assert raw.endswith(b"abc")
     assert seen == [None]
 
 
 @pytest.mark.parametrize(
     "tail", [b"zz\r\n", b"0\r\nA: " + b"b" * 1_000_000, b"0\r\n" + b"A: b\r\n" * 200_000]
 )
-async def test_a_broken_or_endless_chunked_body_is_refused(serve: Any, tail: bytes) -> None:
+async def test_broken_or_endless_chunked_body_is_refused(serve: Any, tail: bytes) -> None:
     async def answer(x: Exchange) -> Reply:
         return Reply(body=await x.body.read(100_000))
 
@@ -218,7 +230,8 @@ async def test_a_broken_or_endless_chunked_body_is_refused(serve: Any, tail: byt
         for at in range(0, len(tail), 20_000):
             writer.write(tail[at : at + 20_000])
             await writer.drain()
-        assert code_of(await asyncio.wait_for(reader.read(), 60)) == (400, "InvalidRequest")
+        raw = await asyncio.wait_for(reader.read(), 60)
+        assert status_and_code(raw) == (400, "InvalidRequest")
         writer.close()
 
 
@@ -238,7 +251,7 @@ async def test_continue_is_sent_when_the_body_is_read(serve: Any, length: int) -
         writer.close()
 
 
-async def test_an_early_answer_to_expect_comes_instead_of_continue_and_closes(serve: Any) -> None:
+async def test_early_reply_replaces_continue_and_closes_the_connection(serve: Any) -> None:
     """Wire trap 9"""
     request = b"PUT /k HTTP/1.1\r\n" + HOST + b"Expect: 100-continue\r\nContent-Length: 5\r\n\r\n"
     async with serve(early) as wire:
@@ -261,9 +274,7 @@ async def test_small_unread_body_is_discarded_and_the_connection_kept(serve: Any
 
 
 @pytest.mark.parametrize("framing", [b"Content-Length: 50000000\r\n", b"Transfer-Encoding: chunked\r\n"])
-async def test_a_client_reads_the_early_answer_though_it_sends_its_whole_body(
-    serve: Any, framing: bytes
-) -> None:
+async def test_early_reply_reaches_a_client_that_sends_its_whole_body(serve: Any, framing: bytes) -> None:
     """Wire trap 10"""
     async with serve(early) as wire:
         reader, writer = await wire.connect()
@@ -288,7 +299,7 @@ async def test_lingering_close_times_out(serve: Any) -> None:
         writer.close()
 
 
-async def test_a_half_closed_client_gets_its_answer(serve: Any) -> None:
+async def test_half_closed_client_gets_its_reply(serve: Any) -> None:
     started = asyncio.Event()
     go_on = asyncio.Event()
 
@@ -314,7 +325,8 @@ async def test_a_half_closed_client_gets_its_answer(serve: Any) -> None:
 
 async def test_headers_that_never_end_are_timed_out(serve: Any) -> None:
     async with serve(echo, timeouts=QUICK) as wire:
-        assert code_of(await wire.send(b"GET / HTTP/1.1\r\nHost: a")) == (400, "RequestTimeout")
+        raw = await wire.send(b"GET / HTTP/1.1\r\nHost: a")
+    assert status_and_code(raw) == (400, "RequestTimeout")
 
 
 async def test_slowly_dripping_headers_time_out(serve: Any) -> None:
@@ -328,15 +340,16 @@ async def test_slowly_dripping_headers_time_out(serve: Any) -> None:
                 await asyncio.sleep(0.01)
 
         task = asyncio.create_task(drip())
-        assert code_of(await asyncio.wait_for(reader.read(), 60)) == (400, "RequestTimeout")
+        raw = await asyncio.wait_for(reader.read(), 60)
+        assert status_and_code(raw) == (400, "RequestTimeout")
         task.cancel()
         writer.close()
 
 
-async def test_a_body_without_a_byte_is_timed_out(serve: Any) -> None:
+async def test_stalled_body_times_out(serve: Any) -> None:
     async with serve(echo, timeouts=QUICK) as wire:
         raw = await wire.send(b"PUT /k HTTP/1.1\r\n" + HOST + b"Content-Length: 10\r\n\r\nabc")
-        assert code_of(raw) == (400, "RequestTimeout")
+        assert status_and_code(raw) == (400, "RequestTimeout")
 
 
 async def test_unread_body_that_never_arrives_times_out(serve: Any) -> None:
@@ -353,7 +366,7 @@ async def test_unread_body_that_never_arrives_times_out(serve: Any) -> None:
         assert raw.endswith(b"no")
 
 
-async def test_a_surplus_connection_ends_with_its_next_reply_and_the_others_stay(serve: Any) -> None:
+async def test_surplus_connection_ends_with_its_next_reply_and_the_others_stay(serve: Any) -> None:
     request = b"GET /a HTTP/1.1\r\n" + HOST + b"\r\n"
 
     async def ask(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> bytes:
@@ -363,17 +376,23 @@ async def test_a_surplus_connection_ends_with_its_next_reply_and_the_others_stay
         return head
 
     async with serve(echo) as wire, asyncio.timeout(60):
-        one, other = [await asyncio.open_connection("127.0.0.1", wire.port) for _ in range(2)]
-        assert b"Connection: close" not in await ask(*one)
+        first, second = [await asyncio.open_connection("127.0.0.1", wire.port) for _ in range(2)]
+        head = await ask(*first)
+        assert b"Connection: close" not in head
+
         wire.state.surplus = 1
-        assert b"Connection: close" in await ask(*one)
-        assert await one[0].read() == b""
-        assert b"Connection: close" not in await ask(*other)
-        for _, writer in (one, other):
+        head = await ask(*first)
+        assert b"Connection: close" in head
+        first_reader, _ = first
+        assert await first_reader.read() == b""
+
+        head = await ask(*second)
+        assert b"Connection: close" not in head
+        for _, writer in (first, second):
             writer.close()
 
 
-async def test_an_idle_connection_is_closed_after_keep_alive(serve: Any) -> None:
+async def test_idle_connection_is_closed_after_keep_alive(serve: Any) -> None:
     """Wire trap 10"""
     assert Settings().server.keep_alive >= 60
     impatient = Settings(server=ServerSettings(keep_alive=0))
@@ -383,7 +402,7 @@ async def test_an_idle_connection_is_closed_after_keep_alive(serve: Any) -> None
         reader, writer = await wire.connect()
         writer.write(b"GET / HTTP/1.1\r\n" + HOST + b"\r\n")
         await reader.readuntil(b"GET / ")
-        # Only now: before its request the connection is idle too.
+        # If this were set earlier, the connection would be closed before its request.
         wire.state.keep_alive = 0
         assert await asyncio.wait_for(reader.read(), 60) == b""
         writer.close()
@@ -424,4 +443,4 @@ async def test_no_bytes_get_a_traceback_a_hang_or_a_500(serve: Any, caplog: Any,
         except ConnectionError:
             raw = b""
     assert b"HTTP/1.1 500" not in raw
-    assert not [r for r in caplog.records if r.exc_info]
+    assert not [record for record in caplog.records if record.exc_info]

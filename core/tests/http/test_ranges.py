@@ -8,8 +8,8 @@ sizes = st.integers(0, 30)
 numbers = st.integers(0, 40)
 
 
-def expected(first: int | None, last: int | None, size: int) -> bytes | None:
-    """What Python's own slicing says, over bytes that name their place; ``None``: unsatisfiable."""
+def python_slice(first: int | None, last: int | None, size: int) -> bytes | None:
+    """Slice an object in which each byte equals its offset. ``None`` means unsatisfiable."""
     data = bytes(range(size))
     if first is None:
         assert last is not None
@@ -18,22 +18,22 @@ def expected(first: int | None, last: int | None, size: int) -> bytes | None:
 
 
 @given(numbers, st.none() | numbers, sizes)
-def test_a_range_is_the_slice_python_would_take(first: int, last: int | None, size: int) -> None:
+def test_range_selects_the_same_bytes_as_a_python_slice(first: int, last: int | None, size: int) -> None:
     """Wire trap 29"""
     header = f"bytes={first}-{'' if last is None else last}"
     if last is not None and last < first:
         assert parse_range(header, size) is None
         return
-    check(header, expected(first, last, size), size)
+    assert_range_selects(header, python_slice(first, last, size), size)
 
 
 @given(numbers, sizes)
-def test_a_suffix_range_is_the_end(last: int, size: int) -> None:
+def test_suffix_range_selects_the_last_bytes(last: int, size: int) -> None:
     """Wire trap 29"""
-    check(f"bytes=-{last}", expected(None, last, size), size)
+    assert_range_selects(f"bytes=-{last}", python_slice(None, last, size), size)
 
 
-def check(header: str, wanted: bytes | None, size: int) -> None:
+def assert_range_selects(header: str, wanted: bytes | None, size: int) -> None:
     if wanted is None:
         with pytest.raises(Unsatisfiable):
             parse_range(header, size)
@@ -54,11 +54,23 @@ def test_any_range_of_an_empty_object_is_unsatisfiable() -> None:
 @pytest.mark.parametrize(
     "header",
     [
-        *("", "bytes", "bytes=", "bytes=-", "bytes=a-b", "bytes=0-1,3-4", "bytes=2-1", "chunks=0-1", "0-1"),
-        *("bytes=--1", "bytes=+1-2", "bytes=1_0-20", "bytes=\u00b2-3", "bytes=0-" + "9" * 400),
+        "",
+        "bytes",
+        "bytes=",
+        "bytes=-",
+        "bytes=a-b",
+        "bytes=0-1,3-4",
+        "bytes=2-1",
+        "chunks=0-1",
+        "0-1",
+        "bytes=--1",
+        "bytes=+1-2",
+        "bytes=1_0-20",
+        "bytes=\u00b2-3",
+        "bytes=0-" + "9" * 400,
     ],
 )
-def test_a_malformed_range_is_ignored(header: str) -> None:
+def test_malformed_range_is_ignored(header: str) -> None:
     """Wire trap 29"""
     assert parse_range(header, 10) is None
 
@@ -73,11 +85,11 @@ def test_no_text_breaks_the_parser(text: str, size: int) -> None:
         assert span is None or (span.length > 0 and span.start + span.length <= size)
 
 
-def test_the_unit_is_read_without_case() -> None:
+def test_range_unit_is_case_insensitive() -> None:
     assert parse_range("Bytes = 1 - 2", 10) == Span(1, 2)
 
 
-def test_an_unsatisfiable_range_names_the_size() -> None:
+def test_unsatisfiable_range_names_the_size() -> None:
     """Wire trap 29"""
     error = invalid_range("bytes=9-", 5)
     assert error.status == 416
@@ -86,7 +98,7 @@ def test_an_unsatisfiable_range_names_the_size() -> None:
 
 
 @given(numbers, numbers, sizes)
-def test_a_copy_range_lies_inside_the_source(first: int, last: int, size: int) -> None:
+def test_copy_range_must_lie_inside_the_source(first: int, last: int, size: int) -> None:
     """Wire trap 42"""
     header = f"bytes={first}-{last}"
     if first <= last < size:
@@ -99,7 +111,7 @@ def test_a_copy_range_lies_inside_the_source(first: int, last: int, size: int) -
 @pytest.mark.parametrize(
     "header", ["", "bytes=0-", "bytes=-1", "0-1", "bytes=0-1,2-3", "bytes=a-b", "Bytes=0-1"]
 )
-def test_a_malformed_copy_range_is_refused(header: str) -> None:
+def test_malformed_copy_range_is_refused(header: str) -> None:
     """Wire trap 42"""
     with pytest.raises(S3Error) as caught:
         parse_copy_range(header, 10)

@@ -20,10 +20,20 @@ async def test_names_of_headers_are_written_as_s3_writes_them(serve: Any) -> Non
         return Reply(headers={"etag": '"e"', "last-modified": "then", "x-amz-meta-a": "1"}, body=b"hi")
 
     async with serve(answer) as wire:
-        head = (await wire.send(GET)).partition(b"\r\n\r\n")[0].decode()
-    assert [line.partition(":")[0] for line in head.split("\r\n")[1:]] == [
-        *("Date", "Server", "x-amz-request-id", "x-amz-id-2"),
-        *("ETag", "Last-Modified", "x-amz-meta-a", "Content-Length", "Connection"),
+        reply = await wire.send(GET)
+
+    head, _, _ = reply.decode().partition("\r\n\r\n")
+    names = [line.partition(":")[0] for line in head.split("\r\n")[1:]]
+    assert names == [
+        "Date",
+        "Server",
+        "x-amz-request-id",
+        "x-amz-id-2",
+        "ETag",
+        "Last-Modified",
+        "x-amz-meta-a",
+        "Content-Length",
+        "Connection",
     ]
 
 

@@ -17,14 +17,15 @@ def request(path, method="GET"):
     return f"{method} /{path} HTTP/1.1\r\nHost: h\r\n\r\n".encode()
 
 
-async def body_of(reader):
+async def read_body(reader):
     async with asyncio.timeout(60):
         head = await reader.readuntil(b"\r\n\r\n")
-        return await reader.readexactly(int(head.lower().split(b"content-length: ")[1].split()[0]))
+        length = int(head.lower().split(b"content-length: ")[1].split()[0])
+        return await reader.readexactly(length)
 
 
-async def in_one_round(wire, *paths):
-    """The server runs in this event loop, so it finds all requests at once. Returns the connections."""
+async def send_together(wire, *paths):
+    """Send each GET on its own connection, and return these. The server reads them all in one round."""
     connections = [await wire.connect() for _ in paths]
     while len(wire.state.connections) < len(paths):
         await asyncio.sleep(0)
@@ -33,16 +34,16 @@ async def in_one_round(wire, *paths):
     return connections
 
 
-async def bodies(connections):
+async def read_and_close(connections):
     try:
-        return [await body_of(reader) for reader, _ in connections]
+        return [await read_body(reader) for reader, _ in connections]
     finally:
         for _, writer in connections:
             writer.close()
 
 
-@pytest.mark.parametrize(("serve", "for_reads"), [("fast", 1), ("asgi", 3)], indirect=["serve"])
-async def test_only_reads_of_the_s3_api_share_a_task(serve, for_reads):
+@pytest.mark.parametrize(("serve", "tasks_for_reads"), [("fast", 1), ("asgi", 3)], indirect=["serve"])
+async def test_only_reads_of_the_s3_api_share_a_task(serve, tasks_for_reads):
     tasks = {"GET": set(), "DELETE": set()}
 
     async def answer(x):
@@ -53,9 +54,9 @@ async def test_only_reads_of_the_s3_api_share_a_task(serve, for_reads):
         reader, writer = await wire.connect()
         for method in ("GET", "DELETE") * 3:
             writer.write(request("k", method))
-            assert await body_of(reader) == b"ok"
+            assert await read_body(reader) == b"ok"
         writer.close()
-    assert len(tasks["GET"]) == for_reads
+    assert len(tasks["GET"]) == tasks_for_reads
     assert len(tasks["DELETE"]) == 3
     assert all(task.done() for task in tasks["GET"]), "the shared task ends with the last connection"
 
@@ -71,7 +72,10 @@ async def test_each_read_of_a_round_gets_its_own_reply_and_context(serve):
 
     paths = [*map(str, range(MAX_HELD + 2)), "waits", "after", "waits-too", "last"]
     async with serve(answer) as wire:
-        assert await bodies(await in_one_round(wire, *paths)) == [f"none /{path}".encode() for path in paths]
+        connections = await send_together(wire, *paths)
+        bodies = await read_and_close(connections)
+
+    assert bodies == [f"none /{path}".encode() for path in paths]
 
 
 async def test_read_that_waits_delays_no_other(serve):
@@ -83,12 +87,15 @@ async def test_read_that_waits_delays_no_other(serve):
         return Reply(body=x.raw_path.encode())
 
     async with serve(answer) as wire:
-        first, waiting, last = await in_one_round(wire, "first", "waits", "last")
-        assert await bodies([first, last]) == [b"/first", b"/last"]
-        assert await bodies(await in_one_round(wire, "later")) == [b"/later"]
+        first, waiting, last = await send_together(wire, "first", "waits", "last")
+        assert await read_and_close([first, last]) == [b"/first", b"/last"]
+
+        later = await send_together(wire, "later")
+        assert await read_and_close(later) == [b"/later"]
         assert len(wire.state.tasks) >= 1, "a server that stops waits for this read"
+
         released.set()
-        assert await bodies([waiting]) == [b"/waits"]
+        assert await read_and_close([waiting]) == [b"/waits"]
 
 
 async def test_timeout_that_began_before_the_first_wait_cancels_only_its_read(serve):
@@ -104,10 +111,14 @@ async def test_timeout_that_began_before_the_first_wait_cancels_only_its_read(se
                 timed_out.set()
         else:
             await timed_out.wait()
-        return Reply(body=f"{asyncio.current_task() is task} {task.cancelling()}".encode())
+        is_same_task = asyncio.current_task() is task
+        return Reply(body=f"same_task={is_same_task} cancelling={task.cancelling()}".encode())
 
     async with serve(answer) as wire:
-        assert await bodies(await in_one_round(wire, "slow", "other")) == [b"True 0"] * 2
+        connections = await send_together(wire, "slow", "other")
+        bodies = await read_and_close(connections)
+
+    assert bodies == [b"same_task=True cancelling=0"] * 2
 
 
 async def test_exception_of_a_future_reaches_the_read(serve):
@@ -115,7 +126,10 @@ async def test_exception_of_a_future_reaches_the_read(serve):
         raise S3Error("SlowDown")
 
     async with serve(lambda x: asyncio.to_thread(fail)) as wire:
-        assert b"<Code>SlowDown</Code>" in (await bodies(await in_one_round(wire, "k")))[0]
+        connections = await send_together(wire, "k")
+        (body,) = await read_and_close(connections)
+
+    assert b"<Code>SlowDown</Code>" in body
 
 
 async def test_read_that_raises_cancelled_error_ends_only_its_connection(serve):
@@ -125,20 +139,24 @@ async def test_read_that_raises_cancelled_error_ends_only_its_connection(serve):
         return Reply(body=b"ok")
 
     async with serve(answer) as wire:
-        first, (reader, writer), last = await in_one_round(wire, "first", "cancelled", "last")
-        assert await bodies([first, last]) == [b"ok"] * 2
+        first, cancelled, last = await send_together(wire, "first", "cancelled", "last")
+        assert await read_and_close([first, last]) == [b"ok"] * 2
         with pytest.raises((ConnectionError, asyncio.IncompleteReadError)):
-            await bodies([(reader, writer)])
-        assert await bodies(await in_one_round(wire, "later")) == [b"ok"]
+            await read_and_close([cancelled])
+
+        later = await send_together(wire, "later")
+        assert await read_and_close(later) == [b"ok"]
 
 
 async def test_pipelined_replies_keep_their_order(serve):
     async def answer(x):
         return Reply(body=x.raw_path.encode() * (40_000 if x.raw_path == "/large" else 1))
 
-    sent = [("a", "GET"), ("b", "DELETE"), ("c", "GET"), ("large", "GET"), ("d", "GET")]
+    requests = [request("a"), request("b", "DELETE"), request("c"), request("large"), request("d")]
     async with serve(answer) as wire:
         reader, writer = await wire.connect()
-        writer.write(b"".join(request(*item) for item in sent))
-        assert [(await body_of(reader))[:6] for _ in sent] == [b"/a", b"/b", b"/c", b"/large", b"/d"]
+        writer.write(b"".join(requests))
+        bodies = [await read_body(reader) for _ in requests]
         writer.close()
+
+    assert bodies == [b"/a", b"/b", b"/c", b"/large" * 40_000, b"/d"]

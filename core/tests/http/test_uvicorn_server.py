@@ -14,7 +14,7 @@ from bleepstore.settings import Settings
 pytestmark = pytest.mark.anyio
 
 
-async def name_client(scope: Any, receive: Any, send: Any) -> None:
+async def echo_scheme_and_client(scope: Any, receive: Any, send: Any) -> None:
     body = f"{scope['scheme']} {scope['client'][0]}".encode()
     headers = [(b"content-length", b"%d" % len(body))]
     await send({"type": "http.response.start", "status": 200, "headers": headers})
@@ -22,34 +22,36 @@ async def name_client(scope: Any, receive: Any, send: Any) -> None:
 
 
 def new_server(grace: float = 60) -> UvicornServer:
-    return UvicornServer(name_client, grace=grace, tls=None, **page_options(Settings()))
+    return UvicornServer(echo_scheme_and_client, grace=grace, tls=None, **page_options(Settings()))
 
 
 async def test_proxy_headers_and_variables_of_uvicorn_change_no_reply(monkeypatch):
     monkeypatch.setenv("FORWARDED_ALLOW_IPS", "*")
     monkeypatch.setenv("WEB_CONCURRENCY", "not a number")
     listening = socket.create_server(("127.0.0.1", 0))
+
     async with new_server().listening([listening]):
         reader, writer = await asyncio.open_connection(*listening.getsockname())
         writer.write(b"GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n")
         writer.write(b"X-Forwarded-For: 192.0.2.7\r\nX-Forwarded-Proto: https\r\n\r\n")
         head, _, body = (await reader.read()).partition(b"\r\n\r\n")
         writer.close()
+
     assert body == b"http 127.0.0.1"
     names = [line.partition(b":")[0] for line in head.split(b"\r\n")[1:]]
     assert names == [b"Date", b"Content-Length", b"Connection"]
 
 
 async def test_server_keeps_signal_handlers_and_loggers_and_closes_its_socket(caplog):
-    def state() -> list[object]:
+    def handlers_and_loggers() -> list[object]:
         loggers = [logging.getLogger(name) for name in ("uvicorn", "uvicorn.error")]
         handlers = [signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM)]
         return [*handlers, *((logger.level, logger.propagate, list(logger.handlers)) for logger in loggers)]
 
-    before = state()
+    before = handlers_and_loggers()
     listening = socket.create_server(("127.0.0.1", 0))
     async with new_server(grace=0).listening([listening]):
-        assert state() == before
+        assert handlers_and_loggers() == before
     assert listening.fileno() == -1
     assert [record for record in caplog.records if record.levelno >= logging.WARNING] == []
 

@@ -1,4 +1,4 @@
-"""Wildcards of policies: what they match, and that no pattern is slow."""
+"""Wildcards in policies match correctly, and no pattern is slow."""
 
 import time
 
@@ -11,7 +11,7 @@ pytestmark = pytest.mark.ci
 
 
 def matches(pattern: str, text: str) -> bool:
-    """The definition."""
+    """A slow reference implementation."""
     if not pattern:
         return not text
     if pattern[0] == "*":
@@ -20,7 +20,7 @@ def matches(pattern: str, text: str) -> bool:
 
 
 @given(st.text("ab*?", max_size=8), st.text("ab", max_size=10))
-def test_wildcards_match_as_the_two_characters_say(pattern, text):
+def test_wildcard_agrees_with_the_reference(pattern, text):
     assert Wildcard(pattern).matches(text) is matches(pattern, text)
 
 
@@ -44,8 +44,8 @@ LONG = st.text("ab?", min_size=MAX_SHORT + 1, max_size=MAX_SHORT + 4)
 )
 def test_long_pieces_are_found_where_they_are(pieces, before, after, data):
     pattern = "*".join(("", *pieces, ""))
-    held = before.join(piece.replace("?", data.draw(st.sampled_from("ab"))) for piece in pieces)
-    assert Wildcard(pattern).matches(before + held + after)
+    matching = before.join(piece.replace("?", data.draw(st.sampled_from("ab"))) for piece in pieces)
+    assert Wildcard(pattern).matches(before + matching + after)
     text = data.draw(st.text("ab", max_size=2 * MAX_SHORT + 8))
     assert Wildcard(pattern).matches(text) is matches(pattern, text)
 
@@ -53,11 +53,16 @@ def test_long_pieces_are_found_where_they_are(pieces, before, after, data):
 @given(st.lists(st.text("ab?", min_size=1, max_size=3), min_size=1, max_size=3), st.text("ab", max_size=2))
 def test_many_short_pieces_are_found_one_after_the_other(pieces, between):
     many = pieces * MIN_JOINED
-    held = [piece.replace("?", "a") for piece in many]
-    assert Wildcard(f"*{'*'.join(many)}*").matches(between.join(held))
-    assert not Wildcard(f"*{'*'.join([*many, 'c'])}*").matches(between.join([*held, "b"]))
-    assert Wildcard(f"*{'*'.join(many)}*").matches("x" * LONG_TEXT + between.join(held))
-    assert not Wildcard(f"*{'*'.join([*many, 'c'])}*").matches("x" * LONG_TEXT + between.join(held))
+    filled = [piece.replace("?", "a") for piece in many]
+    long_start = "x" * LONG_TEXT
+
+    wildcard = Wildcard("*" + "*".join(many) + "*")
+    assert wildcard.matches(between.join(filled))
+    assert wildcard.matches(long_start + between.join(filled))
+
+    needs_c = Wildcard("*" + "*".join(many) + "*c*")
+    assert not needs_c.matches(between.join([*filled, "b"]))
+    assert not needs_c.matches(long_start + between.join(filled))
 
 
 PATTERNS = {
@@ -70,9 +75,9 @@ PATTERNS = {
 
 @pytest.mark.parametrize("kind", PATTERNS)
 def test_time_grows_with_the_text_and_not_with_its_square(kind):
-    """Sixteen times the text and the pattern: to try every place would take 256 times as long."""
+    """Text and pattern grow 16 times. A quadratic search would take 256 times as long."""
 
-    def spent(size: int) -> float:
+    def shortest_time(size: int) -> float:
         pattern = Wildcard(PATTERNS[kind](size))
         text = "a" * size
         assert not pattern.matches(text)
@@ -83,7 +88,7 @@ def test_time_grows_with_the_text_and_not_with_its_square(kind):
             least = min(least, time.thread_time() - began)
         return least
 
-    assert spent(32_000) < 100 * spent(2_000) + 0.001
+    assert shortest_time(32_000) < 100 * shortest_time(2_000) + 0.001
 
 
 def test_matching_names_reads_only_star_and_question_mark_as_wildcards() -> None:
