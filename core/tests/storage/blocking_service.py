@@ -34,7 +34,7 @@ class Service:
         self.sent: list[bytes] = []
         self.steps: list[str] = []
         self.threads: set[str] = set()
-        self.most = 0
+        self.max_concurrent = 0
         self._under_way = 0
         self._actions: dict[str, deque[Callable[[], None]]] = {}
 
@@ -44,15 +44,15 @@ class Service:
 
     def hold(self, step: str) -> tuple[threading.Event, threading.Event]:
         """Stop the next call of this kind. Returns two events: the call has arrived, and it may continue."""
-        come = threading.Event()
-        go = threading.Event()
+        arrived = threading.Event()
+        resume = threading.Event()
 
         def wait() -> None:
-            come.set()
-            assert go.wait(30)
+            arrived.set()
+            assert resume.wait(30)
 
         self.when(step, wait)
-        return come, go
+        return arrived, resume
 
     def fail(self, step: str) -> None:
         """Let the next call of this kind fail."""
@@ -67,7 +67,7 @@ class Service:
         self.steps.append(step)
         self.threads.add(threading.current_thread().name)
         self._under_way += 1
-        self.most = max(self.most, self._under_way)
+        self.max_concurrent = max(self.max_concurrent, self._under_way)
         try:
             if self._actions.get(step):
                 self._actions[step].popleft()()

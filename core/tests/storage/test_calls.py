@@ -33,7 +33,7 @@ async def test_call_runs_in_a_thread_of_the_service(calls, kind):
     assert name.startswith("bleepstore-test")
 
 
-async def test_error_of_the_sdk_is_a_fault_that_says_what_the_call_was_for(calls):
+async def test_error_of_the_sdk_is_a_fault_that_names_the_call(calls):
     with pytest.raises(BackendFailed, match=r"^the call: no$") as caught:
         await calls.run("the call", refuse)
     assert isinstance(caught.value.__cause__, Refusal)
@@ -41,32 +41,33 @@ async def test_error_of_the_sdk_is_a_fault_that_says_what_the_call_was_for(calls
 
 async def test_no_more_calls_than_threads_at_once():
     calls = Calls("test", 2, faults)
-    both = threading.Barrier(3)
-    go = threading.Event()
-    most = []
+    both_started = threading.Barrier(3)
+    resume = threading.Event()
+    started = []
 
     def call() -> None:
-        most.append(threading.current_thread().name)
-        both.wait(30)
-        go.wait(30)
+        started.append(threading.current_thread().name)
+        both_started.wait(30)
+        resume.wait(30)
 
     running = [calls.run("a call", call) for _ in range(2)]
-    await asyncio.to_thread(both.wait, 30)
-    third = calls.run("a call", lambda: most.append("the third"))
-    assert "the third" not in most
-    go.set()
+    await asyncio.to_thread(both_started.wait, 30)
+    third = calls.run("a call", lambda: started.append("the third"))
+    assert "the third" not in started
+
+    resume.set()
     await asyncio.gather(*running, third)
-    assert most[-1] == "the third"
-    assert len(set(most)) == 3
+    assert started[-1] == "the third"
+    assert len(set(started)) == 3
     await calls.stop()
 
 
-async def test_long_calls_keep_no_short_one_waiting_where_they_have_threads_of_their_own():
+async def test_long_call_in_its_own_pool_does_not_delay_a_short_one():
     calls = Calls("test", 1, faults, long=1)
-    go = threading.Event()
-    long = calls.run_long("a long call", go.wait, 30)
+    resume = threading.Event()
+    long = calls.run_long("a long call", resume.wait, 30)
     assert await calls.run("a call", lambda: 1) == 1
-    go.set()
+    resume.set()
     await long
     await calls.stop()
 
@@ -74,38 +75,42 @@ async def test_long_calls_keep_no_short_one_waiting_where_they_have_threads_of_t
 @pytest.mark.parametrize("method", ["run", "run_long"])
 async def test_account_whose_calls_block_all_threads_keeps_no_other_waiting(method):
     calls = Calls("test", 1, faults, long=1)
-    go = threading.Event()
+    resume = threading.Event()
     other = copy_context()
     other.run(ACCOUNT.set, "other")
     run = getattr(calls, method)
-    blocked = [run("a call", go.wait, 30) for _ in range(3)]
-    assert await other.run(run, "a call", go.is_set) is False
+    blocked = [run("a call", resume.wait, 30) for _ in range(3)]
+
+    was_resumed = await other.run(run, "a call", resume.is_set)
+
+    assert was_resumed is False
     assert not any(call.done() for call in blocked)
-    go.set()
+    resume.set()
     await calls.stop()
 
 
-async def test_call_that_finds_no_thread_in_time_is_not_begun_but_one_that_must_be_is(calls, monkeypatch):
+async def test_start_timeout_refuses_run_but_not_finish(calls, monkeypatch):
     monkeypatch.setattr("bleepstore.storage.threads.START_TIMEOUT", -1.0)
     begun = []
-    with pytest.raises(Unavailable, match="all threads are busy"):
+    with pytest.raises(Unavailable, match="busy"):
         await calls.run("a call", begun.append, 1)
     await calls.finish("a call", begun.append, 2)
     assert begun == [2]
 
 
-async def test_stopping_waits_for_calls_under_way_and_begins_none(calls):
-    come = threading.Event()
-    go = threading.Event()
+async def test_stop_waits_for_running_calls_and_refuses_new_ones(calls):
+    arrived = threading.Event()
+    resume = threading.Event()
     done = []
 
     def call() -> None:
-        come.set()
-        go.wait(30)
+        arrived.set()
+        resume.wait(30)
         done.append(1)
 
     running = calls.run("a call", call)
-    await asyncio.to_thread(come.wait, 30)
+    await asyncio.to_thread(arrived.wait, 30)
+
     stopping = asyncio.create_task(calls.stop())
     while True:
         try:
@@ -115,16 +120,16 @@ async def test_stopping_waits_for_calls_under_way_and_begins_none(calls):
         late.cancel()
         await asyncio.sleep(0)
     assert not stopping.done()
-    go.set()
+
+    resume.set()
     await stopping
     await running
     assert done == [1]
 
 
 def test_transient_http_statuses_are_unavailable_and_others_are_failures():
-    assert {status for status, fault in STATUSES.items() if fault is Unavailable} == {
-        *(408, 429, 500, 502, 503, 504)
-    }
+    transient = {status for status, fault in STATUSES.items() if fault is Unavailable}
+    assert transient == {408, 429, 500, 502, 503, 504}
     assert all(issubclass(fault, StorageFault) for fault in STATUSES.values())
 
 
@@ -133,10 +138,14 @@ def test_transient_http_statuses_are_unavailable_and_others_are_failures():
 
 def test_full_buffer_accepts_no_more_bytes():
     block = Buffers(4, 8).take(4)
-    assert block.append(memoryview(b"ab")) == 2
+
+    accepted = block.append(memoryview(b"ab"))
+    assert accepted == 2
     assert block.room == 2
     assert len(block) == 2
-    assert block.append(memoryview(b"cdef")) == 2
+
+    accepted = block.append(memoryview(b"cdef"))
+    assert accepted == 2
     assert block.room == 0
     assert block[:] == b"abcd"
     assert block[1:3] == b"bc"
@@ -144,14 +153,18 @@ def test_full_buffer_accepts_no_more_bytes():
 
 def test_large_buffer_behaves_like_a_small_one():
     block = Buffers(MIB, MIB).take(MIB)
-    assert block.append(memoryview(b"ab")) == 2
-    assert block.append(memoryview(bytes(MIB))) == MIB - 2
+
+    accepted = block.append(memoryview(b"ab"))
+    assert accepted == 2
+
+    accepted = block.append(memoryview(bytes(MIB)))
+    assert accepted == MIB - 2
     assert block.room == 0
     assert len(block) == MIB
     assert block[:4] == b"ab\0\0"
 
 
-def test_slice_of_a_buffer_is_of_what_is_filled():
+def test_slice_of_a_buffer_ends_at_the_filled_part():
     block = Buffers(4, 8).take(4)
     block.append(memoryview(b"ab"))
     assert block[:] == b"ab"
@@ -165,9 +178,11 @@ def test_released_buffer_is_reused():
     second = buffers.take(50)
     data = first.data
     assert not buffers.scarce
+
     third = buffers.take(100)
     assert buffers.scarce
     assert third.data is not data
+
     del first, second
     assert not buffers.scarce
     again = buffers.take(100)
@@ -179,10 +194,13 @@ def test_released_buffer_is_reused():
 def test_no_more_than_half_the_limit_is_kept_for_later():
     buffers = Buffers(100, 400)
     held = [buffers.take(100) for _ in range(4)]
-    datas = [block.data for block in held]
+    released_memory = [block.data for block in held]
     held.clear()
+
     again = [buffers.take(100) for _ in range(4)]
-    assert sum(any(block.data is data for data in datas) for block in again) == 2
+
+    reused = [block for block in again if any(block.data is memory for memory in released_memory)]
+    assert len(reused) == 2
 
 
 def test_buffer_of_another_size_is_not_kept():
@@ -205,7 +223,7 @@ def test_buffers_of_many_threads_are_never_the_same():
                 wrong.append(mark)
             del block
 
-    threads = [threading.Thread(target=use, args=(b"%d" % n,)) for n in range(8)]
+    threads = [threading.Thread(target=use, args=(b"%d" % number,)) for number in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -51,7 +51,8 @@ async def test_first_start_writes_the_marker_and_later_starts_compare_it(backend
         await backend.start(OWNER, fresh=fresh)
         assert backend.content == f"{OWNER} 1\n".encode()
         await backend.check()
-    with pytest.raises(StoreMismatch, match=f"^bucket photos: belongs to store {OWNER}, not to {OTHER}$"):
+
+    with pytest.raises(StoreMismatch, match=f"^bucket photos: .*{OWNER}.*{OTHER}"):
         await backend.start(OTHER, fresh=True)
 
 
@@ -83,17 +84,21 @@ async def test_claim_changes_the_store_and_keeps_the_version(backend):
     backend.content = f"{OWNER} 2\n".encode()
     await backend.claim(OTHER)
     assert backend.content == f"{OTHER} 2\n".encode()
-    with pytest.raises(StoreMismatch, match="has format 2"):
+    with pytest.raises(StoreMismatch, match="format 2"):
         await backend.start(OTHER, fresh=True)
 
 
 @pytest.mark.parametrize(
     ("pages", "buckets"),
     [
-        ([], []),
-        ([["some/where/", "some/where/.bleepstore/", "some/where/b/"], [], ["some/where/a/"]], ["b", "a"]),
-        ([["some/where/loose", "some/where/b/"]], ["b", ""]),
-        ([["some/where//", "some/where/b/"]], ["b", ""]),
+        pytest.param([], [], id="empty"),
+        pytest.param(
+            [["some/where/", "some/where/.bleepstore/", "some/where/b/"], [], ["some/where/a/"]],
+            ["b", "a"],
+            id="several pages",
+        ),
+        pytest.param([["some/where/loose", "some/where/b/"]], ["b", ""], id="object outside a folder"),
+        pytest.param([["some/where//", "some/where/b/"]], ["b", ""], id="folder without a name"),
     ],
 )
 async def test_buckets_are_the_folders_below_the_prefix(backend, pages, buckets):

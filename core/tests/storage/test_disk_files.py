@@ -33,10 +33,12 @@ def failing(number):
 
 @pytest.fixture
 def nfs(monkeypatch):
+    """As on NFS, an exclusive lock needs a file that is open for writing."""
     flock = fcntl.flock
 
     def for_writers(file, operation):
-        if operation & fcntl.LOCK_EX and fcntl.fcntl(file, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDONLY:
+        is_read_only = fcntl.fcntl(file, fcntl.F_GETFL) & os.O_ACCMODE == os.O_RDONLY
+        if operation & fcntl.LOCK_EX and is_read_only:
             failing(errno.EBADF)()
         flock(file, operation)
 
@@ -48,8 +50,10 @@ def test_no_other_module_locks_or_syncs():
     users = set()
     for path in (*ROOT.glob("core/src/**/*.py"), *ROOT.glob("plugins/*/src/**/*.py")):
         text = path.read_text(encoding="utf-8")
-        nodes = ast.walk(ast.parse(text)) if any(name in text for name in names) else ()
-        if any(isinstance(node, ast.Attribute) and node.attr in names for node in nodes):
+        if not any(name in text for name in names):
+            continue  # parsing every file would be slow
+        attributes = {node.attr for node in ast.walk(ast.parse(text)) if isinstance(node, ast.Attribute)}
+        if attributes & names:
             users.add(path.name)
     assert users == {"disk_files.py"}
 
@@ -63,18 +67,28 @@ def test_lock_excludes_until_its_file_is_closed(tmp_path, nfs):
 
 
 def test_folder_is_locked_by_a_file_only_on_nfs(tmp_path, request):
-    for files in ([], [".lock"]):
-        first = lock_folder(tmp_path)
-        assert lock_folder(tmp_path) is None
-        os.close(first)
-        assert [path.name for path in tmp_path.iterdir()] == files
-        request.getfixturevalue("nfs")
+    descriptor = lock_folder(tmp_path)
+    assert lock_folder(tmp_path) is None
+    os.close(descriptor)
+    assert list(tmp_path.iterdir()) == []
+
+    request.getfixturevalue("nfs")
+    descriptor = lock_folder(tmp_path)
+    assert lock_folder(tmp_path) is None
+    os.close(descriptor)
+    assert list(tmp_path.iterdir()) == [tmp_path / ".lock"]
 
 
-@pytest.mark.parametrize("flock", [lambda *_: None, failing(errno.ENOSYS), failing(errno.EOPNOTSUPP)])
-def test_locks_that_exclude_nobody_are_noticed(tmp_path, monkeypatch, flock):
-    (path := tmp_path / "lock").touch()
+@pytest.mark.parametrize(
+    "flock",
+    [lambda *_: None, failing(errno.ENOSYS), failing(errno.EOPNOTSUPP)],
+    ids=["always succeeds", "ENOSYS", "EOPNOTSUPP"],
+)
+def test_file_system_without_working_locks_is_detected(tmp_path, monkeypatch, flock):
+    path = tmp_path / "lock"
+    path.touch()
     assert locks_exclude(path)
+
     monkeypatch.setattr(fcntl, "flock", flock)
     assert not locks_exclude(path)
 
@@ -86,39 +100,52 @@ def test_failed_lock_names_its_file(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("refusal", "calls"), [(None, ["full", "full"]), (errno.ENOTSUP, ["full", "file", "full", "folder"])]
+    ("refusal", "expected_syncs"),
+    [
+        pytest.param(None, ["full", "full"], id="supported"),
+        pytest.param(errno.ENOTSUP, ["full", "file", "full", "folder"], id="not supported"),
+    ],
 )
-def test_sync_on_macos_flushes_the_drive_or_falls_back(tmp_path, monkeypatch, refusal, calls):
-    made = []
+def test_sync_on_macos_flushes_the_drive_or_falls_back(tmp_path, monkeypatch, refusal, expected_syncs):
+    syncs = []
 
     def full_sync(file, command):
-        made.append("full")
+        syncs.append("full")
         if refusal:
-            failing(refusal)()
+            raise OSError(refusal, os.strerror(refusal))
+
+    def fsync(file):
+        is_folder = stat.S_ISDIR(os.fstat(file).st_mode)
+        syncs.append("folder" if is_folder else "file")
 
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
     monkeypatch.setattr(fcntl, "fcntl", full_sync)
     monkeypatch.delattr(os, "fdatasync", raising=False)
-    monkeypatch.setattr(
-        os, "fsync", lambda file: made.append("folder" if stat.S_ISDIR(os.fstat(file).st_mode) else "file")
-    )
+    monkeypatch.setattr(os, "fsync", fsync)
+
     write_file(tmp_path / "key", b"secret")
-    assert made == calls
+
+    assert syncs == expected_syncs
 
 
 def test_failed_flush_of_the_drive_is_not_hidden(tmp_path, monkeypatch):
-    (path := tmp_path / "key").write_bytes(b"old")
+    path = tmp_path / "key"
+    path.write_bytes(b"old")
     monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
     monkeypatch.setattr(fcntl, "fcntl", failing(errno.EIO))
+
     with pytest.raises(OSError, match=f"Input/output error: '{path}'$"):
         write_file(path, b"new")
-    assert [(file.name, file.read_bytes()) for file in tmp_path.iterdir()] == [("key", b"old")]
+
+    assert path.read_bytes() == b"old"
+    assert list(tmp_path.iterdir()) == [path]
 
 
 def test_folder_sync_ignores_only_a_missing_function(tmp_path, monkeypatch):
     monkeypatch.setattr(disk_files, "_flush_drive", lambda _: False)
     monkeypatch.setattr(os, "fsync", failing(errno.EINVAL))
     sync_folder(tmp_path)
+
     monkeypatch.setattr(os, "fsync", failing(errno.EIO))
     with pytest.raises(OSError, match=str(tmp_path)):
         sync_folder(tmp_path)
@@ -128,15 +155,21 @@ def test_folder_sync_ignores_only_a_missing_function(tmp_path, monkeypatch):
 def test_write_without_replace_keeps_an_existing_file(tmp_path, monkeypatch, has_links):
     if not has_links:
         monkeypatch.setattr(Path, "hardlink_to", failing(errno.EPERM))
-    write_file(tmp_path / "key", b"first", replace=False)
+    path = tmp_path / "key"
+    write_file(path, b"first", replace=False)
+
     with pytest.raises(FileExistsError):
-        write_file(tmp_path / "key", b"second", replace=False)
-    assert [(file.name, file.read_bytes()) for file in tmp_path.iterdir()] == [("key", b"first")]
+        write_file(path, b"second", replace=False)
+
+    assert path.read_bytes() == b"first"
+    assert list(tmp_path.iterdir()) == [path]
 
 
 def test_written_file_is_private_or_like_the_old_one(tmp_path):
-    write_file(path := tmp_path / "key", b"first")
+    path = tmp_path / "key"
+    write_file(path, b"first")
     assert stat.S_IMODE(path.stat().st_mode) == 0o600
+
     path.chmod(0o640)
     write_file(path, b"second", like=path.stat())
     assert stat.S_IMODE(path.stat().st_mode) == 0o640

@@ -24,7 +24,9 @@ def test_log_check_syncs_the_commits_of_a_killed_writer(
         commits = (tmp_path / "live.db-wal").read_bytes()
     assert commits
     log.write_bytes(commits)
+
     check_log(tmp_path / "metadata.db", durable=True)
+
     assert synced.read(log) == commits
 
 

@@ -30,17 +30,18 @@ def test_path_is_inside_the_folder_and_restores_the_key(key):
 
 
 @given(KEYS, KEYS)
-def test_escaped_paths_of_different_keys_never_conflict(one, other):
-    if one != other:
-        paths = escaped(one), escaped(other)
-        assert paths[0] != paths[1]
-        assert not paths[1].startswith(f"{paths[0]}/")
+def test_escaped_paths_of_different_keys_never_conflict(key, other_key):
+    if key != other_key:
+        path = escaped(key)
+        other_path = escaped(other_key)
+        assert other_path != path
+        assert not other_path.startswith(f"{path}/")
 
 
 @pytest.mark.parametrize(
     "key", ["../../etc/passwd", "/etc/passwd", "a//b", "a/", "a/../b", ".", "..", "a/.", "\0", f"{ESCAPED}/x"]
 )
-def test_keys_that_are_no_valid_path_are_escaped(key):
+def test_key_that_is_not_a_valid_path_is_escaped(key):
     assert escape_reason(key)
     assert escaped(key).startswith(f"{ESCAPED}/")
 

@@ -37,8 +37,9 @@ def system_table(monkeypatch: pytest.MonkeyPatch) -> mimetypes.MimeTypes:
 
 
 def test_common_files_have_a_type_without_a_system_table() -> None:
-    assert {ending: guess_content_type(f"a/b.{ending}") for ending in COMMON} == COMMON
-    assert {ending: guess_content_type(f"A/B.{ending.upper()}") for ending in COMMON} == COMMON
+    for ending, content_type in COMMON.items():
+        assert guess_content_type(f"a/b.{ending}") == content_type
+        assert guess_content_type(f"A/B.{ending.upper()}") == content_type
 
 
 def test_system_table_adds_types_but_changes_no_common_one(system_table: mimetypes.MimeTypes) -> None:

@@ -1,4 +1,4 @@
-"""Escapes for keys and metadata, and the way back."""
+"""Escaping and unescaping of keys and metadata."""
 
 import re
 
@@ -31,34 +31,36 @@ def test_segments_of_dots_are_escaped_and_nothing_else(key, escaped):
 
 
 @given(keys)
-def test_every_key_comes_back_and_has_no_segment_of_dots(key):
+def test_escaped_key_has_no_dot_segment_and_can_be_unescaped(key):
     escaped = names.escape_dots(key)
     assert names.unescape_dots(escaped) == key
     assert not re.search(r"(^|/)\.\.?(/|\Z)", escaped)
 
 
 @given(keys, keys)
-def test_keys_that_begin_alike_do_so_escaped_unless_it_is_undecided(prefix, rest):
+def test_escaped_key_starts_with_the_decided_part_of_its_prefix(prefix, rest):
     above, slash, last = prefix.rpartition("/")
-    begins = names.escape_dots(above) + slash + ("" if names.ends_undecided(prefix) else last)
-    assert names.escape_dots(prefix + rest).startswith(begins)
+    expected_start = names.escape_dots(above) + slash
+    if not names.ends_undecided(prefix):
+        expected_start += last
+    assert names.escape_dots(prefix + rest).startswith(expected_start)
 
 
-@pytest.mark.parametrize(("name", "room"), [("abc", 3), ("é", 2)])
-def test_name_has_room_by_its_bytes(name, room):
-    assert names.with_room(name, room) == name
+@pytest.mark.parametrize(("name", "limit"), [("abc", 3), ("é", 2)])
+def test_name_length_is_counted_in_bytes(name, limit):
+    assert names.with_room(name, limit) == name
     with pytest.raises(KeyTooLong):
-        names.with_room(name, room - 1)
+        names.with_room(name, limit - 1)
 
 
-def test_name_that_is_no_text_is_unsupported_and_not_too_long():
+def test_name_with_a_surrogate_is_unsupported_and_not_too_long():
     with pytest.raises(Unsupported) as caught:
         names.with_room("\ud800", 100)
     assert not isinstance(caught.value, KeyTooLong)
 
 
 @given(st.text())
-def test_encoded_word_comes_back_in_printable_ascii(value):
+def test_encoded_word_is_printable_ascii_and_can_be_decoded(value):
     word = names.encoded_word(value)
     assert word.isascii()
     assert word.isprintable()

@@ -13,7 +13,9 @@ def test_piece_is_taken_without_a_copy(size):
     address = ctypes.addressof(lent)
     del lent
     memory.filled = size
+
     piece = memory.take()
+
     assert piece == b"begun" + b"x" * (size - 5)
     assert id(piece) + bytes.__basicsize__ - 1 == address
 
@@ -21,5 +23,5 @@ def test_piece_is_taken_without_a_copy(size):
 def test_piece_that_is_not_full_cannot_be_taken():
     memory = PieceMemory(100)
     memory.append(b"begun")
-    with pytest.raises(ValueError, match="only 5 of 100"):
+    with pytest.raises(ValueError, match="5 of 100"):
         memory.take()

@@ -14,7 +14,6 @@ from core.tests.storage.blocking_service import Refusal, faults
 pytestmark = pytest.mark.anyio
 
 SIZE = FIRST + 2 * RANGE + 5
-BLOB = Blob(name="bucket/key", size=SIZE, token="t")
 
 
 class Reader(RangeReader):
@@ -23,15 +22,18 @@ class Reader(RangeReader):
         self.fetched: list[tuple[int, int]] = []
         self.begun = threading.Semaphore(0)
         self.free = threading.Semaphore(1000)
-        self.refused: int | None = None
+        self.failing_fetch: int | None = None
+        """The number of the fetch that fails, counted from 1."""
 
     def fetch_blocking(self, start: int, want: int) -> bytes:
         self.fetched.append((start, want))
         self.begun.release()
         assert self.free.acquire(timeout=30)
-        if len(self.fetched) == self.refused:
+        if len(self.fetched) == self.failing_fetch:
             raise Refusal("no")
-        return bytes(start + n & 255 for n in range(want)) if want < 100 else bytes(want)
+        if want >= 100:
+            return bytes(want)
+        return bytes(offset % 256 for offset in range(start, start + want))
 
 
 @pytest.fixture
@@ -47,7 +49,9 @@ async def test_span_is_read_in_ranges_the_first_of_them_small(calls):
     assert sum(map(len, pieces)) == SIZE
     assert max(map(len, pieces)) == PIECE
     assert reader.fetched == [
-        *((0, FIRST), (FIRST, RANGE), (FIRST + RANGE, RANGE)),
+        (0, FIRST),
+        (FIRST, RANGE),
+        (FIRST + RANGE, RANGE),
         (FIRST + 2 * RANGE, 5),
     ]
     await reader.close()
@@ -56,32 +60,34 @@ async def test_span_is_read_in_ranges_the_first_of_them_small(calls):
 @pytest.mark.parametrize(
     ("start", "length", "fetched", "data"),
     [
-        (2, 3, (2, 3), b"\2\3\4"),
-        (8, None, (8, 2), b"\x08\x09"),
-        (8, 50, (8, 2), b"\x08\x09"),
-        (10, None, (10, 0), b""),
-        (50, 1, (50, 0), b""),
-        (3, 0, (3, 0), b""),
+        pytest.param(2, 3, (2, 3), b"\2\3\4", id="middle"),
+        pytest.param(8, None, (8, 2), b"\x08\x09", id="to the end"),
+        pytest.param(8, 50, (8, 2), b"\x08\x09", id="ends after the end"),
+        pytest.param(10, None, (10, 0), b"", id="starts at the end"),
+        pytest.param(50, 1, (50, 0), b"", id="starts after the end"),
+        pytest.param(3, 0, (3, 0), b"", id="no length"),
     ],
 )
-async def test_span_is_a_slice_and_an_empty_one_is_asked_about(calls, start, length, fetched, data):
+async def test_span_is_cut_to_the_blob_and_fetched_even_if_empty(calls, start, length, fetched, data):
     reader = await Reader(calls, start, length, size=10).begin()
-    assert b"".join([piece async for piece in reader]) == data
+    pieces = [piece async for piece in reader]
+    assert b"".join(pieces) == data
     assert reader.fetched == [fetched]
 
 
 async def test_unreadable_blob_fails_when_opened(calls):
     reader = Reader(calls)
-    reader.refused = 1
+    reader.failing_fetch = 1
     with pytest.raises(BackendFailed):
         await reader.begin()
 
 
 async def test_fault_in_the_middle_is_raised_after_the_bytes_before(calls):
     reader = Reader(calls)
-    reader.refused = 2
+    reader.failing_fetch = 2
     pieces = aiter(await reader.begin())
-    assert len(await anext(pieces)) == FIRST
+    first_piece = await anext(pieces)
+    assert len(first_piece) == FIRST
     with pytest.raises(BackendFailed):
         await anext(pieces)
     await reader.close()
@@ -104,17 +110,19 @@ async def test_concurrent_readers_share_the_memory_limit(calls):
         await anext(aiter(reader))
     held = sum(want for reader in readers for _, want in reader.fetched)
     assert held < 2 * TOGETHER
+
     for reader in readers:
         await reader.close()
     alone = await Reader(calls).begin()
-    assert sum([len(piece) async for piece in alone]) == SIZE
+    sizes = [len(piece) async for piece in alone]
+    assert sum(sizes) == SIZE
     assert (FIRST, RANGE) in alone.fetched
 
 
-@pytest.mark.parametrize("refused", [None, 2])
-async def test_fetch_whose_reader_is_closed_ends_by_itself(calls, refused):
+@pytest.mark.parametrize("failing_fetch", [None, 2])
+async def test_close_does_not_wait_for_a_running_fetch(calls, failing_fetch):
     reader = Reader(calls)
-    reader.refused = refused
+    reader.failing_fetch = failing_fetch
     await reader.begin()
     reader.free = threading.Semaphore(0)
     pieces = aiter(reader)
@@ -126,21 +134,23 @@ async def test_fetch_whose_reader_is_closed_ends_by_itself(calls, refused):
     assert len(reader.fetched) == 2
 
 
-async def test_cancelled_open_leaves_its_fetch_to_end_by_itself(calls):
-    forgotten = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: forgotten.append(context))
+async def test_cancelled_open_lets_its_fetch_end_without_an_unhandled_error(calls):
+    unhandled = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: unhandled.append(context))
     reader = Reader(calls)
-    reader.refused = 1
+    reader.failing_fetch = 1
     reader.free = threading.Semaphore(0)
     beginning = asyncio.create_task(reader.begin())
     assert await asyncio.to_thread(reader.begun.acquire, timeout=30)
     running = reader._running
+
     beginning.cancel()
     await asyncio.wait((beginning,))
     assert beginning.cancelled()
     assert not running.done()
+
     reader.free.release()
     await asyncio.wait((running,))
     del reader, running, beginning
     gc.collect()
-    assert forgotten == []
+    assert unhandled == []

@@ -6,23 +6,24 @@ import weakref
 
 import pytest
 from bleepstore.storage import BackendFailed, TokenMismatch, Unsupported
+from bleepstore.storage.staging import ThreadedStaged
 
 from core.tests.storage.blocking_service import NAME, SIZE, Write
 
 pytestmark = pytest.mark.anyio
 
 
-async def come(event):
+async def wait_for(event):
     assert await asyncio.to_thread(event.wait, 30)
 
 
-async def turns():
+async def run_ready_tasks():
     """Run all tasks that wait only for the event loop."""
     for _ in range(20):
         await asyncio.sleep(0)
 
 
-async def cancelled(task):
+async def cancel(task):
     task.cancel()
     await asyncio.wait((task,))
     assert task.cancelled()
@@ -31,8 +32,11 @@ async def cancelled(task):
 async def test_write_is_sealed_and_published(backend, service):
     write = Write(backend)
     await write.write(b"abcdef")
-    assert await write.seal() == "of 6"
+
+    fingerprint = await write.seal()
     blob = await write.publish(expect="")
+
+    assert fingerprint == "of 6"
     assert blob.name == NAME
     assert blob.size == 6
     assert blob.token == "write"
@@ -47,9 +51,9 @@ async def test_seal_is_done_once(backend, service):
     assert service.steps == ["seal", "publish"]
 
 
-async def test_only_bodies_have_pieces(backend):
+async def test_write_is_unsupported_unless_a_subclass_implements_it(backend):
     class Copy(Write):
-        write = Write.__mro__[1].write
+        write = ThreadedStaged.write
 
     with pytest.raises(Unsupported):
         await Copy(backend).write(b"x")
@@ -61,7 +65,9 @@ async def test_publish_can_be_repeated_after_a_failed_condition(backend, service
     with pytest.raises(TokenMismatch):
         await write.publish(expect="")
     assert service.token == "old"
-    assert (await write.publish(expect="old")).token == "write"
+
+    blob = await write.publish(expect="old")
+    assert blob.token == "write"
     assert service.steps == ["seal", "publish", "publish"]
 
 
@@ -88,17 +94,19 @@ async def test_write_raises_the_fault_of_the_piece_before(backend, service):
 
 
 async def test_next_call_waits_for_the_cancelled_one(backend, service):
-    begun, go = service.hold("send")
+    begun, resume = service.hold("send")
     write = Write(backend)
     await write.write(b"x" * (SIZE + 1))
-    await come(begun)
+    await wait_for(begun)
+
     sealing = asyncio.create_task(write.seal())
-    await turns()
-    await cancelled(sealing)
+    await run_ready_tasks()
+    await cancel(sealing)
     again = asyncio.create_task(write.seal())
-    await turns()
+    await run_ready_tasks()
     assert service.steps == ["send"]
-    go.set()
+
+    resume.set()
     assert await again == f"of {SIZE + 1}"
     assert service.steps == ["send", "seal", "send"]
 
@@ -125,9 +133,9 @@ async def test_published_object_is_removed_by_a_discard(backend, service):
 async def test_discard_keeps_a_newer_object_of_another_writer(backend, service, caplog):
     write = Write(backend)
     await write.publish()
-    service.token = "another's"
+    service.token = "newer"
     await write.discard()
-    assert service.token == "another's"
+    assert service.token == "newer"
     assert caplog.records == []
 
 
@@ -143,43 +151,49 @@ async def test_discard_keeps_an_identical_object_that_was_there_before(backend, 
 async def test_discard_keeps_the_object_of_a_cancelled_publish(backend, service):
     """The caller does not know that it succeeded. The core looks at the object later."""
     service.token = "old"
-    begun, go = service.hold("publish")
+    begun, resume = service.hold("publish")
     write = Write(backend)
     publishing = asyncio.create_task(write.publish(expect="old"))
-    await come(begun)
-    await cancelled(publishing)
+    await wait_for(begun)
+    await cancel(publishing)
+
     discarding = asyncio.create_task(write.discard())
-    await turns()
+    await run_ready_tasks()
     assert not discarding.done()
-    go.set()
+
+    resume.set()
     await discarding
     assert service.token == "write"
     assert "delete" not in service.steps
 
 
 async def test_discard_waits_for_the_call_under_way(backend, service):
-    begun, go = service.hold("send")
+    begun, resume = service.hold("send")
     write = Write(backend)
     await write.write(b"x" * (SIZE + 1))
-    await come(begun)
+    await wait_for(begun)
+
     discarding = asyncio.create_task(write.discard())
-    await turns()
+    await run_ready_tasks()
     assert not discarding.done()
     assert not write.released
-    go.set()
+
+    resume.set()
     await discarding
     assert write.released
 
 
-async def test_discard_is_done_to_the_end_when_cancelled_and_once(backend, service):
+async def test_cancelled_discard_continues_and_deletes_once(backend, service):
     write = Write(backend)
     await write.publish()
-    begun, go = service.hold("delete")
+    begun, resume = service.hold("delete")
+
     discarding = asyncio.create_task(write.discard())
-    await come(begun)
-    await cancelled(discarding)
+    await wait_for(begun)
+    await cancel(discarding)
     assert not write.released
-    go.set()
+
+    resume.set()
     await write.discard()
     assert service.token == ""
     assert service.steps.count("delete") == 1
@@ -193,7 +207,7 @@ async def test_discard_waits_for_a_thread_without_a_timeout(backend, service, mo
     assert service.token == ""
 
 
-async def test_discard_raises_nothing_and_tells_the_log(backend, service, caplog):
+async def test_failed_discard_is_logged_and_not_raised(backend, service, caplog):
     write = Write(backend)
     await write.publish()
     service.fail("delete")
@@ -231,42 +245,44 @@ async def test_full_buffer_is_sent_when_more_comes(backend, service):
 
 
 async def test_next_buffer_is_filled_while_one_is_sent(backend, service):
-    begun, go = service.hold("send")
+    begun, resume = service.hold("send")
     write = Write(backend)
     await write.write(b"x" * SIZE)
     backend.buffers._limit = 1000
     await write.write(b"y" * SIZE)
-    await come(begun)
+    await wait_for(begun)
+
     third = asyncio.create_task(write.write(b"z"))
-    await turns()
+    await run_ready_tasks()
     assert not third.done()
     assert sum(backend.buffers._out.values()) == 2 * SIZE
-    go.set()
+
+    resume.set()
     await third
     await write.seal()
     assert service.sent == [b"x" * SIZE, b"y" * SIZE, b"z"]
-    assert service.most == 1
+    assert service.max_concurrent == 1
 
 
 async def test_write_holds_one_buffer_while_they_are_scarce(backend, service):
     others = [backend.buffers.take(SIZE) for _ in range(2)]
-    begun, go = service.hold("send")
+    begun, resume = service.hold("send")
     write = Write(backend)
     await write.write(b"x" * SIZE)
     second = asyncio.create_task(write.write(b"y"))
-    await come(begun)
+    await wait_for(begun)
     assert not second.done()
     assert sum(backend.buffers._out.values()) == 3 * SIZE
-    go.set()
+    resume.set()
     await second
     del others
 
 
-@pytest.mark.parametrize(("expected", "first"), [(None, SIZE), (0, SIZE), (1, 2), (3, 4), (100, SIZE)])
-async def test_first_buffer_has_what_is_expected_in_whole_grains(backend, expected, first):
+@pytest.mark.parametrize(("expected", "buffer_size"), [(None, SIZE), (0, SIZE), (1, 2), (3, 4), (100, SIZE)])
+async def test_first_buffer_has_the_expected_size_rounded_up_to_the_grain(backend, expected, buffer_size):
     write = Write(backend, expected=expected)
     await write.write(b"x")
-    assert sum(backend.buffers._out.values()) == first
+    assert sum(backend.buffers._out.values()) == buffer_size
 
 
 async def test_declared_size_is_only_a_hint(backend, service):
@@ -284,14 +300,15 @@ async def test_finished_write_holds_no_memory_without_garbage_collection(backend
     if end == "settle":
         await write.publish()
     await getattr(write, end)()
-    gone = weakref.ref(write)
+    reference = weakref.ref(write)
+
     gc.collect()
     gc.disable()
     try:
         await backend.calls.stop()  # a thread releases its call a moment after the result
         assert not backend.buffers._out
         del write
-        assert gone() is None
+        assert reference() is None
     finally:
         gc.enable()
 

@@ -60,11 +60,14 @@ def test_slow_transfer_over_tls_arrives_unchanged_without_an_extension(tmp_path,
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(authority.certificate, authority.key)
     body = random_bytes(5 * MIB)
+
     with ThreadingHTTPServer(("127.0.0.1", 0), Echo) as server:
         server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.handle_request, daemon=True).start()
         with slow_link(f"https://127.0.0.1:{server.server_port}", mbit=16) as url:
-            assert put(url, body, ca_certs=str(authority.ca)) == body
+            echoed = put(url, body, ca_certs=str(authority.ca))
+
+    assert echoed == body
 
 
 def test_write_that_the_service_does_not_read_fails_and_is_not_delivered_later():
@@ -102,7 +105,9 @@ async def test_starved_and_queued_calls_wait_while_a_slow_transfer_progresses(se
         transfer.add_done_callback(lambda _: transferred.set())
         starved = calls.run("starved", put, f"{url}/starved", seconds=2)
         queued = calls.run("queued", put, url, seconds=30)
-        assert await asyncio.gather(transfer, starved, queued) == [b"stored"] * 3
+        replies = await asyncio.gather(transfer, starved, queued)
+
+    assert replies == [b"stored"] * 3
 
 
 async def test_silent_connection_fails_although_others_always_progress(service, calls, monkeypatch):

@@ -1,4 +1,4 @@
-"""Writing: durable in the right order, and nothing is left of what fails or is cut off."""
+"""Writes are synced in the right order. A write that fails or is cancelled leaves nothing."""
 
 import asyncio
 import errno
@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest.mock import ANY
 
 import pytest
 from bleepstore.storage import ENDINGS, BackendFailed, Blob, BlobMissing, OutOfSpace, Unavailable
@@ -25,7 +26,7 @@ NAME = "0" * 31 + "a"
 
 
 def failing(number: int, after: int = 0) -> Callable[..., Any]:
-    """A function of the operating system that fails with ``number`` after so many calls."""
+    """A system call that writes ``after`` times, and then fails with the error ``number``."""
     calls = iter(range(after))
 
     def fail(file: int, data: Any = b"", *_: Any) -> int:
@@ -49,13 +50,18 @@ async def test_file_is_synced_then_renamed_then_its_folder_is_synced(root, stora
 
     monkeypatch.setattr(os, "rename", note_rename)
     watch_syncs(monkeypatch, root, lambda path: note("sync", path))
+
     staged = await storage.stage(NAME)
     await staged.write(b"x" * 1000)
     await staged.publish()
     await staged.settle()
-    whole = 1000 + trailer_size(1000)
-    assert calls[:2] == [("sync", f"tmp/{NAME}", whole), ("rename", f"blobs/0a/{NAME}", whole)]
-    assert [call[:2] for call in calls[2:]] == [("sync", "blobs/0a")]
+
+    file_size = 1000 + trailer_size(1000)
+    assert calls == [
+        ("sync", f"tmp/{NAME}", file_size),
+        ("rename", f"blobs/0a/{NAME}", file_size),
+        ("sync", "blobs/0a", ANY),
+    ]
 
 
 async def test_relaxed_durability_syncs_nothing(root, monkeypatch):
@@ -67,39 +73,43 @@ async def test_relaxed_durability_syncs_nothing(root, monkeypatch):
     await storage.stop()
 
 
-async def test_relaxed_store_has_the_folders_that_it_needs_also_for_other_processes(root):
+async def test_relaxed_store_creates_folders_on_demand_in_each_process(root):
     blobs = root / "blobs"
     names = [NAME, "f" * 32]
     server = LocalBackend(root, durable=False)
     command = LocalBackend(root)
     await server.start(STORE, fresh=True)
     assert list(blobs.iterdir()) == []
+
     await command.attach(STORE)
     for storage, name in zip((server, command), names, strict=True):
         staged = await storage.stage(name)
         await staged.write(b"x")
         await staged.publish()
     assert {path.name for path in blobs.iterdir()} == {"0a", "ff"}
+
     for storage in (server, command):
         assert sorted(await storage.names(ENDINGS)) == sorted(names)
         await storage.stop()
 
 
 async def test_name_is_in_the_journal_before_there_is_a_file(storage, in_flight, monkeypatch):
-    found = []
-    make = os.open
+    journal_at_open = []
+    open_file = os.open
 
     def note(path: Any, *rest: Any, **more: Any) -> int:
         if Path(path).name == NAME:
-            found.append(in_flight())
-        return make(path, *rest, **more)
+            journal_at_open.append(in_flight())
+        return open_file(path, *rest, **more)
 
     monkeypatch.setattr(os, "open", note)
+
     staged = await storage.stage(NAME)
     await staged.write(b"x")
     await staged.publish()
-    assert found == [[NAME]]
+    assert journal_at_open == [[NAME]]
     assert in_flight() == [NAME]
+
     await staged.settle()
     await storage.stop()
     assert in_flight() == []
@@ -114,7 +124,7 @@ async def test_partial_writes_of_the_kernel_are_continued(storage, read, monkeyp
     assert await read(blob) == random_bytes(200_000)
 
 
-# --- what fails ---------------------------------------------------------------------------------
+# --- failures -----------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("after", [0, 1, 2], ids=["first piece", "second piece", "trailer"])
@@ -137,10 +147,12 @@ async def test_full_disk_is_out_of_space_and_leaves_nothing(
     assert files() == []
     assert in_flight() == []
     assert open_files() <= before
+
     monkeypatch.undo()
     staged = await storage.stage(NAME)
-    await staged.write(b"there is room again")
-    assert await read(await staged.publish()) == b"there is room again"
+    await staged.write(b"fits again")
+    blob = await staged.publish()
+    assert await read(blob) == b"fits again"
 
 
 async def test_write_that_failed_cannot_be_published(storage, files, monkeypatch):
@@ -149,12 +161,14 @@ async def test_write_that_failed_cannot_be_published(storage, files, monkeypatch
     await staged.write(b"lost")
     with pytest.raises(OutOfSpace):
         await staged.write(b"more")
+
     monkeypatch.undo()
     for _ in range(2):
         with pytest.raises(OutOfSpace):
             await staged.write(b"more")
         with pytest.raises(OutOfSpace):
             await staged.publish()
+
     await staged.discard()
     assert files() == []
 
@@ -202,10 +216,12 @@ async def test_failed_sync_is_a_failure_and_not_tried_again(
     staged = await storage.stage(NAME)
     await staged.write(b"perhaps")
     calls = fail_syncs(monkeypatch, root, only=kind)
+
     for _ in range(2):
         with pytest.raises(BackendFailed, match="Input/output error"):
             await staged.publish()
     assert len(calls) == 1
+
     await staged.discard()
     with pytest.raises(BlobMissing):
         await storage.open(Blob(name=NAME, size=7))
@@ -248,7 +264,7 @@ async def test_blob_that_cannot_be_removed_stays_in_the_journal(storage, in_flig
     assert in_flight() == [NAME]
 
 
-async def test_folder_that_was_taken_away_is_a_failure_of_the_write(root, storage):
+async def test_write_without_the_tmp_folder_is_a_backend_failure(root, storage):
     """The error is not BlobMissing, because no blob was requested."""
     (root / "tmp").rmdir()
     staged = await storage.stage(NAME)
@@ -257,10 +273,12 @@ async def test_folder_that_was_taken_away_is_a_failure_of_the_write(root, storag
     await staged.discard()
 
 
-async def test_too_many_open_files_are_said_to_pass(storage, put, monkeypatch):
+async def test_too_many_open_files_raise_unavailable(storage, put, monkeypatch):
     blob = await put(b"x")
     monkeypatch.setattr(os, "open", failing(errno.EMFILE))
+
     staged = await storage.stage(NAME)
+
     with pytest.raises(Unavailable):
         await staged.publish()
     await staged.discard()
@@ -277,15 +295,13 @@ async def test_write_after_stop_is_refused_and_its_discard_is_quiet(storage):
     await staged.settle()
 
 
-# --- what is cut off ----------------------------------------------------------------------------
+# --- cancellation -------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
     "operation", ["write_all", "sync_file", "sync_folder"], ids=["writing", "syncing", "publishing"]
 )
-async def test_discard_waits_for_what_a_cancelled_body_left_in_a_thread(
-    storage, files, in_flight, gate, operation
-):
+async def test_discard_waits_for_the_thread_of_a_cancelled_write(storage, files, in_flight, gate, operation):
     """If the file were closed during a write, the bytes could end up in another file."""
     before = open_files()
     held = gate(staging, operation)
@@ -301,11 +317,13 @@ async def test_discard_waits_for_what_a_cancelled_body_left_in_a_thread(
     writing.cancel()
     await asyncio.wait((writing,))
     assert writing.cancelled()
+
     discarding = asyncio.create_task(staged.discard())
     for _ in range(10):
         await asyncio.sleep(0)
     assert not discarding.done()
     assert files() == [NAME]
+
     held.opened.set()
     await discarding
     assert files() == []
@@ -313,53 +331,60 @@ async def test_discard_waits_for_what_a_cancelled_body_left_in_a_thread(
     assert open_files() <= before
 
 
-async def test_discard_that_is_cancelled_goes_on_by_itself(storage, files, gate):
+async def test_cancelled_discard_still_removes_the_file(storage, files, gate):
     held = gate(staging, "write_all")
     staged = await storage.stage(NAME)
     await staged.write(b"x")
     await held.wait()
+
     discarding = asyncio.create_task(staged.discard())
     await asyncio.sleep(0)
     discarding.cancel()
     await asyncio.wait((discarding,))
     assert discarding.cancelled()
     assert staged._ending is not None
+
     held.opened.set()
     await staged._ending
     assert files() == []
 
 
-async def test_stop_waits_for_what_is_being_written(storage, in_flight, gate):
+async def test_stop_waits_for_a_publish_in_progress(storage, in_flight, gate):
     held = gate(staging, "sync_file")
     staged = await storage.stage(NAME)
     publishing = asyncio.create_task(staged.publish())
     await held.wait()
+
     stopping = asyncio.create_task(storage.stop())
     for _ in range(10):
         await asyncio.sleep(0)
     assert not stopping.done()
+
     held.opened.set()
     await stopping
     await publishing
     assert in_flight() == [NAME]
 
 
-async def test_a_disk_that_syncs_slowly_does_not_hold_back_readers(storage, put, read, gate):
+async def test_slow_syncs_do_not_delay_reads(storage, put, read, gate):
     blob = await put(random_bytes(MIB))
     held = gate(staging, "sync_file")
-    staged = [await storage.stage(f"{n:032x}") for n in range(2 * WRITERS)]
-    publishing = [asyncio.create_task(one.publish()) for one in staged]
+    writes = [await storage.stage(f"{number:032x}") for number in range(2 * WRITERS)]
+    publishing = [asyncio.create_task(write.publish()) for write in writes]
     await held.wait()
-    assert await asyncio.wait_for(read(blob), 60) == random_bytes(MIB)
+
+    data = await asyncio.wait_for(read(blob), 60)
+
+    assert data == random_bytes(MIB)
     assert not any(task.done() for task in publishing)
     held.opened.set()
     await asyncio.gather(*publishing)
 
 
 @pytest.mark.ci
-async def test_writes_that_are_cut_off_hold_nothing(storage, files, in_flight):
-    async def write(n: int) -> None:
-        staged = await storage.stage(f"{n:032x}")
+async def test_cancelled_writes_leave_no_file_and_no_descriptor(storage, files, in_flight):
+    async def write(number: int) -> None:
+        staged = await storage.stage(f"{number:032x}")
         try:
             for _ in range(3):
                 await staged.write(b"x" * 70_000)
@@ -371,20 +396,22 @@ async def test_writes_that_are_cut_off_hold_nothing(storage, files, in_flight):
 
     await write(0)
     before = open_files()
-    for n in range(1, 300):
-        writing = asyncio.create_task(write(n))
-        for _ in range(n % 30):
+
+    for number in range(1, 300):
+        writing = asyncio.create_task(write(number))
+        for _ in range(number % 30):
             await asyncio.sleep(0)
         writing.cancel()
         await asyncio.wait((writing,))
     await storage.stop()
+
     assert files() == []
     assert in_flight() == []
     assert open_files() <= before
 
 
-async def test_copy_that_fails_leaves_the_one_that_is_there(storage, put, read):
-    """A node of a cluster may receive again what it has."""
+async def test_discarded_second_copy_keeps_the_existing_blob(storage, put, read):
+    """A node of a cluster may receive a blob that it already has."""
     blob = await put(b"whole")
     again = await storage.stage(blob.name)
     await again.write(b"wh")
@@ -409,7 +436,8 @@ def test_disk_is_asked_for_a_span_of_a_file(tmp_path):
     assert system_calls._sync_file_range is not None
     with (tmp_path / "file").open("wb", buffering=0) as file:
         file.write(bytes(MIB))
-        assert system_calls._sync_file_range(file.fileno(), 0, MIB, system_calls._WRITE) == 0
+        status = system_calls._sync_file_range(file.fileno(), 0, MIB, system_calls._WRITE)
+    assert status == 0
 
 
 async def test_name_that_is_settled_during_another_write_leaves_the_journal_after_it(
@@ -421,7 +449,9 @@ async def test_name_that_is_settled_during_another_write_leaves_the_journal_afte
     writing = gate(staging, "write_all")
     await other.write(b"data")
     await writing.wait()
+
     await settled.settle()
     writing.opened.set()
+
     await async_wait_for(lambda: in_flight() == [other.name])
     await other.discard()
