@@ -59,10 +59,13 @@ async def test_blob_is_published_before_its_commit_and_settled_after_it(write, s
         return await apply(command)
 
     monkeypatch.setattr(store.engine, "apply", checked_apply)
+
     await write()
+
     assert not memory.writing
     assert await store.garbage() == ["one", "two"]
-    assert {blob.name async for blob in store.engine.blobs()} == memory.blobs.keys() - {"one", "two"}
+    referenced = {blob.name async for blob in store.engine.blobs()}
+    assert referenced == memory.blobs.keys() - {"one", "two"}
 
 
 async def test_failed_commit_keeps_its_blob_if_it_may_have_been_applied(write, store, storage, monkeypatch):
@@ -84,7 +87,8 @@ async def test_failed_commit_keeps_its_blob_if_it_may_have_been_applied(write, s
         before = set(memory.blobs)
         with pytest.raises(type(error)):
             await write()
-        assert (set(memory.blobs) > before) == is_kept, error
+        has_new_blob = set(memory.blobs) > before
+        assert has_new_blob == is_kept, error
         # Upkeep decides about the blobs that are still in the journal.
         assert memory.writing == memory.blobs.keys() - {"one", "two"}
 
@@ -107,13 +111,17 @@ async def test_download_keeps_the_blobs_of_a_deleted_object_until_it_ends(servic
 
 
 async def test_short_and_failed_reads_hold_no_garbage_back(services, record, store, storage, bucket):
-    assert await services.objects.open(record, 0, 1) == b"1"
+    first_byte = await services.objects.open(record, 0, 1)
+    assert first_byte == b"1"
+
     del storage.memory.blobs["one"]
     with pytest.raises(BlobMissing):
         await services.objects.open(record, 0, 2)
+
     await store.delete(bucket, "key")
     with pytest.raises(BlobMissing):
         await services.objects.open(record, 1, 1)
+
     assert await remove_garbage(services) == 2
 
 
@@ -122,14 +130,16 @@ async def test_copy_of_a_lost_blob_replaces_no_object(services, record, store, s
     fields = {"source": source_of(record), "etag": "e", "properties": record.properties}
     command = CopyObject(**store.stamp(), bucket=bucket.id, key="intact", **fields)
     del storage.memory.blobs["two"]
+
     with pytest.raises(BlobMissing):
         await services.objects.copy(record, bucket, command)
+
     assert await store.object(bucket, "intact") == intact
 
 
-@pytest.mark.parametrize(("lost", "number"), [("first", 1), ("two", 3), ("last", 4)])
+@pytest.mark.parametrize(("lost_blob", "lost_part"), [("first", 1), ("two", 3), ("last", 4)])
 async def test_upload_with_a_lost_part_replaces_no_object(
-    services, record, store, storage, bucket, monkeypatch, lost, number
+    services, record, store, storage, bucket, monkeypatch, lost_blob, lost_part
 ):
     monkeypatch.setattr(blob_checks, "GROUP_SIZE", 2)
     storage.memory.blobs.update(first=b"1", last=b"4")
@@ -139,9 +149,13 @@ async def test_upload_with_a_lost_part_replaces_no_object(
     await store.part(upload, 4, size=1, blob="last")
     fields = {"generation": 4, "parts": ((1, 4),), "size": 5, "etag": "e", "checksum": None}
     command = CompleteUpload(**store.stamp(), bucket=bucket.id, key="key", upload=upload.id, **fields)
-    del storage.memory.blobs[lost]
+    del storage.memory.blobs[lost_blob]
+
     with pytest.raises(blob_checks.PartLost) as caught:
         await services.objects.complete_upload(bucket, upload, command)
-    assert caught.value.number == number
+
+    assert caught.value.number == lost_part
     assert await store.object(bucket, "key") == record
+
+    # The upload can still be completed with an intact part.
     await services.objects.complete_upload(bucket, upload, replace(command, parts=((2, 2),), size=1))

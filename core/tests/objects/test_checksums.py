@@ -63,6 +63,7 @@ def test_every_algorithm_of_the_model_runs_and_has_its_header(algorithm: str) ->
     for bad in ("", "a", text[:-4], text + "AAAA", text[:-1] + "!", text + "-3", "\u00e9"):
         with pytest.raises(S3Error) as caught:
             parse_value(algorithm, bad)
+        # This is the wording of AWS.
         assert caught.value.message == f"Value for x-amz-checksum-{algorithm.lower()} header is invalid."
 
 
@@ -70,31 +71,36 @@ def test_every_algorithm_of_the_model_runs_and_has_its_header(algorithm: str) ->
 def test_combined_crcs_are_those_of_all_bytes(parts: list[bytes], algorithm: str) -> None:
     """Wire trap 7"""
 
-    def value(data: bytes) -> str:
+    def checksum_of(data: bytes) -> str:
         running = checksummer(algorithm)
         running.update(data)
         return running.base64()
 
-    assert combine(algorithm, [(value(p), len(p)) for p in parts]) == value(b"".join(parts))
+    combined = combine(algorithm, [(checksum_of(part), len(part)) for part in parts])
+    assert combined == checksum_of(b"".join(parts))
 
 
 def test_composite_is_the_checksum_of_the_checksums() -> None:
     """Wire trap 7"""
-    digests = [hashlib.sha256(d).digest() for d in (b"a", b"b")]
-    whole = base64.b64encode(hashlib.sha256(b"".join(digests)).digest()).decode()
-    assert composite("SHA256", [base64.b64encode(d).decode() for d in digests]) == whole + "-2"
+    first = hashlib.sha256(b"a").digest()
+    second = hashlib.sha256(b"b").digest()
+    of_both = hashlib.sha256(first + second).digest()
+
+    checksum = composite("SHA256", [base64.b64encode(first).decode(), base64.b64encode(second).decode()])
+
+    assert checksum == base64.b64encode(of_both).decode() + "-2"
 
 
-def test_types_have_awss_defaults_and_refusals() -> None:
+def test_checksum_types_have_the_defaults_and_refusals_of_aws() -> None:
     """Wire trap 7"""
-    assert (
-        upload_type("CRC32", None) == upload_type("CRC32C", None) == upload_type("SHA1", None) == "COMPOSITE"
-    )
+    assert upload_type("CRC32", None) == "COMPOSITE"
+    assert upload_type("CRC32C", None) == "COMPOSITE"
+    assert upload_type("SHA1", None) == "COMPOSITE"
     assert upload_type("CRC64NVME", None) == "FULL_OBJECT"
     assert upload_type("CRC32", "FULL_OBJECT") == "FULL_OBJECT"
-    for algorithm, asked in (("SHA256", "FULL_OBJECT"), ("CRC64NVME", "COMPOSITE"), ("CRC32", "WHOLE")):
+    for algorithm, requested in (("SHA256", "FULL_OBJECT"), ("CRC64NVME", "COMPOSITE"), ("CRC32", "WHOLE")):
         with pytest.raises(S3Error) as caught:
-            upload_type(algorithm, asked)
+            upload_type(algorithm, requested)
         assert caught.value.code == "InvalidRequest"
 
 
@@ -104,18 +110,19 @@ def test_importing_loads_no_checksum_library() -> None:
         "import sys, bleepstore.http.bodies.request_body, bleepstore.s3.entry;"
         "print([m for m in ('awscrt', 'email.header') if m in sys.modules])"
     )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "[]"
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert result.stdout.strip() == "[]"
 
 
 @pytest.mark.parametrize("algorithm", ["CRC32", "CRC32C", "CRC64NVME"])
 @given(size=st.integers(0, 200_000), cut=st.integers(0, 200_000), seed=st.integers())
 def test_crcs_equal_those_of_the_sdks(algorithm: str, size: int, cut: int, seed: int) -> None:
     data = random.Random(seed).randbytes(size)
-    size = ALGORITHMS[algorithm].digest_size
+    digest_size = ALGORITHMS[algorithm].digest_size
 
     def of_sdk(piece: bytes) -> str:
-        return base64.b64encode(getattr(crt, algorithm.lower())(piece).to_bytes(size)).decode()
+        crc = getattr(crt, algorithm.lower())(piece)
+        return base64.b64encode(crc.to_bytes(digest_size)).decode()
 
     pieces = (data[:cut], data[cut:])
     running = checksummer(algorithm)

@@ -60,11 +60,14 @@ async def test_rotate_on_a_node_that_is_behind_wraps_all_keys(engine: Engine, tm
     new = new_key()
     write_key_file(file, old, replace=False)
     keyring = keyring_of(engine, file)
-    ids = [await keyring.current(kms_key) for kms_key in ("", "arn")]
-    expected = [await keyring.secret(id) for id in ids]
+    key_ids = [await keyring.current(kms_key) for kms_key in ("", "arn")]
+    expected = [await keyring.secret(key_id) for key_id in key_ids]
+
     file.write_text(f"{new}\n{old}")
     engine.is_behind = True
     await keyring.rotate()
     engine.is_behind = False
+
     file.write_text(new)
-    assert [await keyring_of(engine, file).secret(id) for id in ids] == expected
+    with_new_root_key = [await keyring_of(engine, file).secret(key_id) for key_id in key_ids]
+    assert with_new_root_key == expected

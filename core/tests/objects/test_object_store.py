@@ -70,10 +70,12 @@ async def test_put_stores_content_and_attributes(store, bucket, objects, content
         content_type="text/csv",
         metadata={"source": "inventory"},
     )
+
     record = await store.object(bucket, "report.csv")
     attributes = record.properties.attributes
     assert await content_of(objects, record) == content
-    assert committed.etag == record.etag == hashlib.md5(content).hexdigest()
+    assert record.etag == hashlib.md5(content).hexdigest()
+    assert committed.etag == record.etag
     assert attributes.headers == {"content-type": "text/csv"}
     assert attributes.metadata == {"source": "inventory"}
     assert attributes.checksum.algorithm == "CRC64NVME"
@@ -126,22 +128,24 @@ async def test_put_with_long_key_is_refused(store, bucket, objects):
 async def test_put_makes_a_version_with_the_default_retention(store, bucket, objects):
     for name, body in (("versioning", b"Enabled"), (OBJECT_LOCK, b"GOVERNANCE 1 Days")):
         await store.apply(PutBucketDocument, bucket=bucket.id, name=name, body=body)
-    versions = [
-        (await objects.put(bucket, "log", line, **store.stamp(), content_type="text/plain")).version
-        for line in (b"first", b"second")
-    ]
-    _, first = await store.engine.object(bucket.name, "log", versions[0])
-    assert await content_of(objects, first) == b"first"
-    assert (await store.engine.lock(first)).mode == GOVERNANCE
+
+    first = await objects.put(bucket, "log", b"first", **store.stamp(), content_type="text/plain")
+    await objects.put(bucket, "log", b"second", **store.stamp(), content_type="text/plain")
+
+    _, record = await store.engine.object(bucket.name, "log", first.version)
+    lock = await store.engine.lock(record)
+    assert await content_of(objects, record) == b"first"
+    assert lock.mode == GOVERNANCE
 
 
 async def test_delete_returns_whether_the_object_existed(store, bucket, objects):
     await store.put(bucket, "key")
-    results = [
-        await objects.delete(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
-        for _ in range(2)
-    ]
-    assert results == [True, False]
+
+    first = await objects.delete(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
+    second = await objects.delete(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
+
+    assert first is True
+    assert second is False
 
 
 async def test_store_that_implements_delete_can_remove():
@@ -164,8 +168,10 @@ async def test_put_that_began_before_a_new_default_encryption_does_not_hide_it(s
     await objects.put(bucket, "before", b"x", content_type="a/b", **store.stamp())
     rule = EncryptionRule(algorithm="aws:kms").dump()
     await store.apply(PutBucketDocument, bucket=bucket.id, name="encryption", body=rule)
+    updated_bucket = await store.engine.bucket(bucket.name)
+
     await objects.put(bucket, "during", b"x", content_type="a/b", **store.stamp())
-    await objects.put(
-        await store.engine.bucket(bucket.name), "after", b"x", content_type="a/b", **store.stamp()
-    )
-    assert (await store.object(bucket, "after")).properties.attributes.encryption.algorithm == "aws:kms"
+    await objects.put(updated_bucket, "after", b"x", content_type="a/b", **store.stamp())
+
+    record = await store.object(bucket, "after")
+    assert record.properties.attributes.encryption.algorithm == "aws:kms"

@@ -55,7 +55,7 @@ def process(metadata, service):
     )
 
 
-async def wrappers(metadata):
+async def wrapping_keys(metadata):
     return [key.provider_key for key in await metadata.data_keys()]
 
 
@@ -65,27 +65,33 @@ async def test_processes_with_different_root_keys_create_one_generation_each(met
     nodes = process(**old), process(**old, root_kms_key="one")
     for node in nodes * 5:
         await node.current("")
-    assert await wrappers(metadata) == ["", key_arn("one")]
+    assert await wrapping_keys(metadata) == ["", key_arn("one")]
 
 
 async def test_server_does_not_return_to_old_target_of_root_alias_after_rotate(metadata, process, service):
     server = process(kms="service", root_kms_key="alias/root")
     await server.current("")
+
     service.names["root"] = "two"
     await process(kms="service", root_kms_key="alias/root").rotate()
     await server.current("")
-    assert await wrappers(metadata) == [key_arn("two")] * 2
+
+    assert await wrapping_keys(metadata) == [key_arn("two")] * 2
 
 
 async def test_root_key_protects_local_kms_key_that_new_provider_lacks(metadata, process):
     server = process()
-    ids = [await server.current(kms_key) for kms_key in (await server.kms_key(None), "")]
-    secrets = [await server.secret(id) for id in ids]
+    local_kms_key = await server.kms_key(None)
+    key_ids = [await server.current(local_kms_key), await server.current("")]
+    secrets = [await server.secret(key_id) for key_id in key_ids]
+
     server = process(kms="service", root_kms_key="one")
     await server.protect()
-    assert set(await wrappers(metadata)) == {key_arn("one")}
-    assert (await server.rotate())[1] == []
-    assert [await server.secret(id) for id in ids] == secrets
+    assert set(await wrapping_keys(metadata)) == {key_arn("one")}
+
+    _, failed = await server.rotate()
+    assert failed == []
+    assert [await server.secret(key_id) for key_id in key_ids] == secrets
 
 
 async def test_root_key_does_not_replace_deleted_kms_key(metadata, process, service):
@@ -93,4 +99,4 @@ async def test_root_key_does_not_replace_deleted_kms_key(metadata, process, serv
     del service.names["two"]
     _, failed = await process(kms="service", root_kms_key="one").rotate()
     assert len(failed) == 2
-    assert await wrappers(metadata) == [key_arn("two")]
+    assert await wrapping_keys(metadata) == [key_arn("two")]

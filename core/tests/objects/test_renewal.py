@@ -34,10 +34,11 @@ def record(seq: int) -> ObjectRecord:
 
 
 @pytest.mark.parametrize("newer", [record(2), None])
-async def test_node_that_is_behind_reads_what_replaced_the_object(newer: ObjectRecord | None) -> None:
+async def test_renewal_on_a_node_that_is_behind_returns_the_newer_row(newer: ObjectRecord | None) -> None:
     node: Any = Node(record(1), newer)
     objects = LocalObjects(node, node, str, inline_limit=0)
-    assert await objects.renew(BUCKET, record(1)) is newer
+    renewed = await objects.renew(BUCKET, record(1))
+    assert renewed is newer
 
 
 async def test_renewal_of_an_unchanged_row_is_blob_missing() -> None:

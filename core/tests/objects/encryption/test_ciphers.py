@@ -2,6 +2,7 @@
 
 import asyncio
 import hashlib
+import math
 import random
 
 import pytest
@@ -22,6 +23,7 @@ from tests.support.runs.chance import rounds
 SECRET = bytes(range(32))
 NAME = "a" * 32
 OTHER_NAME = "b" * 32
+TAG_SIZE = 16
 KEY = ObjectKey(Encryption("AES256", 1, "key"), SECRET)
 DATA = random.Random(0).randbytes(4 * BLOCK)
 STORED = KEY.cipher(NAME).encrypt_all(DATA[: 3 * BLOCK])
@@ -33,8 +35,8 @@ class Pieces(BlobReader):
         self.size = size
 
     async def __aiter__(self):
-        for at in range(0, len(self.data), self.size):
-            yield self.data[at : at + self.size]
+        for offset in range(0, len(self.data), self.size):
+            yield self.data[offset : offset + self.size]
 
     async def close(self):
         pass
@@ -55,7 +57,7 @@ def read(stored, start, length, *, size=None, piece=1 << 20):
     async def run():
         blob = Blob(name=NAME, size=size or len(stored))
         reader = await DecryptingReader.open(Stored(stored, piece), KEY.cipher(NAME), blob, start, length)
-        return b"".join([one async for one in reader])
+        return b"".join([plaintext async for plaintext in reader])
 
     return asyncio.run(run())
 
@@ -71,7 +73,7 @@ def test_primitives_give_the_answers_of_their_standards():
     assert encrypted.hex() == "cea7403d4d606b6e074ec5d3baf39d18d0d1c8a799996bf0265b98b5d48ab919"
 
 
-def test_blob_is_what_the_description_of_the_format_says():
+def test_encrypted_blob_follows_the_documented_format():
     key = HKDFExpand(SHA256(), 32, f"blob {NAME} ".encode()).derive(SECRET)
     expected = b""
     for number, (block, last) in enumerate(((DATA[:BLOCK], b"\0"), (DATA[BLOCK : BLOCK + 5], b"\1"))):
@@ -82,23 +84,17 @@ def test_blob_is_what_the_description_of_the_format_says():
 
 
 def test_stored_data_of_format_1_stays_readable():
-    assert (
-        KEY.cipher(NAME).decrypt_all(bytes.fromhex("67e9dcffcb2f38226643c4080436a70573ad24969d439a7636fd"))
-        == b"BleepStore"
-    )
+    ciphertext = bytes.fromhex("67e9dcffcb2f38226643c4080436a70573ad24969d439a7636fd")
+    assert KEY.cipher(NAME).decrypt_all(ciphertext) == b"BleepStore"
+
     with_context = ObjectKey(Encryption("aws:kms", 1, "key", context="eyJhIjoiMSJ9"), SECRET)
-    assert (
-        with_context.cipher(NAME).decrypt_all(
-            bytes.fromhex("3a3082180fa133b81ddc6e6150ba92d693113a4963fa954f4e53")
-        )
-        == b"BleepStore"
-    )
+    ciphertext = bytes.fromhex("3a3082180fa133b81ddc6e6150ba92d693113a4963fa954f4e53")
+    assert with_context.cipher(NAME).decrypt_all(ciphertext) == b"BleepStore"
+
     customer = Encryption("SSE-C", 1, salt="00" * 16, key_check="5b65c4e86119ed29b47b7cd9745ac5aa")
     assert CustomerKey(SECRET).opens(customer)
-    assert (
-        hashlib.sha256(CustomerKey(SECRET).secret(customer)).hexdigest()[:32]
-        == "02c7c0055156c7c3c155acab75b61d1f"
-    )
+    secret = CustomerKey(SECRET).secret(customer)
+    assert hashlib.sha256(secret).hexdigest()[:32] == "02c7c0055156c7c3c155acab75b61d1f"
 
 
 @settings(max_examples=rounds(12, 60))
@@ -110,12 +106,12 @@ def test_write_in_any_pieces_stores_the_same_bytes(sizes):
 
     async def write():
         storage = MemoryBackend()
-        at = 0
+        offset = 0
         await storage.start("store", fresh=True)
         staged = await EncryptingBlob.stage(storage, KEY, NAME, None)
         for size in sizes:
-            await staged.write(data[at : at + size])
-            at += size
+            await staged.write(data[offset : offset + size])
+            offset += size
         return await staged.publish(), storage.memory.blobs[NAME]
 
     blob, stored = asyncio.run(write())
@@ -132,12 +128,12 @@ def test_read_of_any_span_in_any_pieces_returns_its_bytes(data, size, piece):
     assert read(stored, start, length, piece=piece) == DATA[start : start + length]
 
 
-def flipped(at):
-    return STORED[:at] + bytes([STORED[at] ^ 1]) + STORED[at + 1 :]
+def flipped(offset):
+    return STORED[:offset] + bytes([STORED[offset] ^ 1]) + STORED[offset + 1 :]
 
 
 def blocks(*numbers):
-    return b"".join(STORED[n * STORED_BLOCK : (n + 1) * STORED_BLOCK] for n in numbers)
+    return b"".join(STORED[number * STORED_BLOCK : (number + 1) * STORED_BLOCK] for number in numbers)
 
 
 CHANGED = {
@@ -161,10 +157,13 @@ CHANGED = {
 @pytest.mark.parametrize("change", CHANGED)
 def test_changed_ciphertext_is_refused_even_if_the_metadata_has_its_size(change):
     stored = CHANGED[change]
+    block_count = math.ceil(len(stored) / STORED_BLOCK)
+    plaintext_size = len(stored) - TAG_SIZE * block_count
+
     with pytest.raises(Damaged):
         KEY.cipher(NAME).decrypt_all(stored)
     with pytest.raises(Damaged):
-        read(stored, 0, len(stored) - 16 * -(-len(stored) // STORED_BLOCK))
+        read(stored, 0, plaintext_size)
 
 
 def test_blob_that_ends_early_is_refused():

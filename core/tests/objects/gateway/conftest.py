@@ -32,7 +32,7 @@ from built_in_operations import ROWS
 
 
 class Anybody(Authenticator, Authorizer):
-    """Treats every client as the first account, and allows everything."""
+    """Treats every client as the root account, and allows everything."""
 
     def __init__(self, account: Account) -> None:
         self.account = account
@@ -104,9 +104,9 @@ class Server:
         return answer.body
 
     async def bucket(self) -> BucketRecord:
-        found = await self.engine.bucket("bucket")
-        assert found is not None
-        return found
+        record = await self.engine.bucket("bucket")
+        assert record is not None
+        return record
 
     async def row(self, key: str) -> ObjectRecord | None:
         return (await self.engine.object("bucket", key))[1]
@@ -171,7 +171,7 @@ async def launch(tmp_path: Path, upstream: Upstream) -> AsyncIterator[Callable[.
     upstream.heal()
     for server in reversed(servers):
         for task in [*server.gateway._tasks, *server.state.tasks]:
-            task.cancel()  # what a test that failed has left standing
+            task.cancel()  # a failed test may have left it running
         await server.stop()
 
 

@@ -37,13 +37,16 @@ async def test_changed_object_is_read_as_it_is_now(server):
     theirs = server.upstream.put(
         "bucket", "key", b"theirs", headers={"content-type": "text/x"}, metadata={"who": "them"}
     )
+
     answer = await server.send("GET", "/bucket/key")
+
     assert answer.status == 200
     assert answer.body == b"theirs"
     assert answer.headers["etag"] == f'"{theirs.etag}"'
     assert answer.headers["content-type"] == "text/x"
     assert answer.headers["x-amz-meta-who"] == "them"
     assert answer.headers["x-amz-tagging-count"] == "1"
+
     after = await server.row("key")
     assert after.properties.acl == before.properties.acl
     assert after.properties.tags == before.properties.tags
@@ -53,7 +56,9 @@ async def test_changed_object_is_read_as_it_is_now(server):
     assert after.modified == theirs.modified
     assert after.size == 6
     assert after.properties.attributes.checksum is None
-    assert (await server.send("HEAD", "/bucket/key")).headers["content-length"] == "6"
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert answer.headers["content-length"] == "6"
 
 
 @pytest.mark.parametrize("body", [b"", b"same", bytes(1_000_000)])
@@ -62,26 +67,32 @@ async def test_object_written_again_with_the_same_bytes_has_its_new_date_and_hea
     before = await server.row("key")
     later = before.modified // 1000 * 1000 + 3_600_000
     server.upstream.put("bucket", "key", body, headers={"content-type": "text/x"}, modified=later)
+
     answer = await server.send("GET", "/bucket/key")
+
     assert answer.body == body
     assert answer.headers["content-type"] == "text/x"
     assert parse_http_date(answer.headers["last-modified"]) == later
-    if server.upstream.content_tokens:  # which show that the bytes are the same
+    if server.upstream.content_tokens:  # the token shows that the bytes are the same
         after = await server.row("key")
         assert after.etag == before.etag
         assert after.properties.attributes.checksum == before.properties.attributes.checksum
+
     changes = server.engine_seq()
     await server.get("/bucket/key")
     assert server.engine_seq() == changes
 
 
 @pytest.mark.parametrize("body", [b"", b"ours", bytes(1_000_000)])
-async def test_removed_object_becomes_no_such_key_and_its_row_goes(server, body):
+async def test_removed_object_is_no_such_key_and_its_row_is_deleted(server, body):
     await server.put("/bucket/key", body)
     server.upstream.remove("bucket", "key")
-    assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
     assert await server.row("key") is None
-    assert (await server.send("HEAD", "/bucket/key")).status == 404
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert answer.status == 404
 
 
 async def test_empty_object_that_was_filled_is_read_as_it_is_now(server):
@@ -93,14 +104,16 @@ async def test_empty_object_that_was_filled_is_read_as_it_is_now(server):
 async def test_range_of_a_changed_object_is_of_the_new_one(server):
     await server.put("/bucket/key", b"0123456789")
     server.upstream.put("bucket", "key", b"abc")
-    assert (await server.send("GET", "/bucket/key", range="bytes=5-6")).code == "InvalidRange"
+    answer = await server.send("GET", "/bucket/key", range="bytes=5-6")
+    assert answer.code == "InvalidRange"
     assert await server.get("/bucket/key", range="bytes=1-9") == b"bc"
 
 
 async def test_precondition_of_a_read_is_decided_on_the_changed_object(server):
     etag = (await server.put("/bucket/key", b"ours")).headers["etag"]
     server.upstream.put("bucket", "key", b"theirs")
-    assert (await server.send("GET", "/bucket/key", if_match=etag)).status == 412
+    answer = await server.send("GET", "/bucket/key", if_match=etag)
+    assert answer.status == 412
 
 
 @pytest.mark.parametrize(
@@ -111,22 +124,31 @@ async def test_precondition_of_a_read_is_decided_on_the_changed_object(server):
 async def test_read_that_the_row_would_refuse_sees_the_changed_object(server, condition):
     """A cache sends such requests, and would keep the old object forever."""
     ours = (await server.put("/bucket/key", b"ours")).headers["etag"]
-    theirs = f'"{server.upstream.put("bucket", "key", b"ours and theirs").etag}"'
-    asked = {name: value.format(ours=ours, theirs=theirs) for name, value in condition.items()}
-    answer = await server.send("GET", "/bucket/key", **asked)
-    assert answer.status == (206 if "range" in asked else 200)
+    changed = server.upstream.put("bucket", "key", b"ours and theirs")
+    theirs = f'"{changed.etag}"'
+    headers = {name: value.format(ours=ours, theirs=theirs) for name, value in condition.items()}
+
+    answer = await server.send("GET", "/bucket/key", **headers)
+    assert answer.status == (206 if "range" in headers else 200)
     assert answer.headers["etag"] == theirs
-    assert (await server.send("GET", "/bucket/key", if_none_match=theirs)).status == 304
+
+    answer = await server.send("GET", "/bucket/key", if_none_match=theirs)
+    assert answer.status == 304
 
 
 async def test_precondition_of_a_copy_is_decided_on_the_changed_source(server):
     ours = (await server.put("/bucket/key", b"ours")).headers["etag"]
-    theirs = f'"{server.upstream.put("bucket", "key", b"theirs").etag}"'
+    changed = server.upstream.put("bucket", "key", b"theirs")
+    theirs = f'"{changed.etag}"'
+
     source = {"x_amz_copy_source": "/bucket/key", "x_amz_copy_source_if_match": theirs}
-    assert (await server.send("PUT", "/bucket/copy", **source)).status == 200
+    answer = await server.send("PUT", "/bucket/copy", **source)
+    assert answer.status == 200
     assert await server.get("/bucket/copy") == b"theirs"
+
     source["x_amz_copy_source_if_match"] = ours
-    assert (await server.send("PUT", "/bucket/copy", **source)).status == 412
+    answer = await server.send("PUT", "/bucket/copy", **source)
+    assert answer.status == 412
 
 
 @pytest.fixture
@@ -134,16 +156,17 @@ def no_digests(server, monkeypatch) -> None:
     """A cloud that has no MD5 of its objects."""
     stat = server.gateway.storage.stat
 
-    async def knows_none(name: str) -> Any:
-        found = await stat(name)
-        return found and replace(found, etag=None)
+    async def stat_without_etag(name: str) -> Any:
+        described = await stat(name)
+        return described and replace(described, etag=None)
 
-    monkeypatch.setattr(server.gateway.storage, "stat", knows_none)
+    monkeypatch.setattr(server.gateway.storage, "stat", stat_without_etag)
 
 
 async def test_object_without_digests_gets_the_etag_of_its_bytes(server, no_digests):
     await server.put("/bucket/key", b"ours")
-    server.upstream.put("bucket", "key", body := bytes(3_000_000))
+    body = bytes(3_000_000)
+    server.upstream.put("bucket", "key", body)
     answer = await server.send("GET", "/bucket/key")
     assert answer.headers["etag"] == f'"{hashlib.md5(body).hexdigest()}"'
     assert answer.body == body
@@ -154,7 +177,9 @@ async def test_many_readers_of_a_changed_object_adopt_it_once(server, no_digests
     await server.put("/bucket/key", b"ours")
     server.upstream.put("bucket", "key", b"theirs")
     before = server.engine_seq()
+
     bodies = await asyncio.gather(*(server.get("/bucket/key") for _ in range(10)))
+
     assert set(bodies) == {b"theirs"}
     assert server.engine_seq() == before + 1
     assert [point for point, _ in server.upstream.calls].count("open") <= 10 + 1 + 10
@@ -185,11 +210,11 @@ async def test_change_during_a_download_closes_the_connection(server, caplog):
     await server.put("/bucket/key", bytes(3_000_000))
     reads = iter(range(9))
 
-    def second() -> None:
+    def fail_second_read() -> None:
         if next(reads) == 1:
             raise TokenMismatch("changed")
 
-    server.upstream.when("read", second, times=9)
+    server.upstream.when("read", fail_second_read, times=9)
     answer = await server.send("GET", "/bucket/key")
     assert answer.status == 200
     assert answer.whole is False
@@ -221,26 +246,34 @@ async def test_put_replaces_an_upstream_object_without_a_row(server):
 async def test_precondition_of_a_write_is_decided_on_the_changed_object(server):
     etag = (await server.put("/bucket/key", b"ours")).headers["etag"]
     theirs = server.upstream.put("bucket", "key", b"theirs")
-    assert (await server.send("PUT", "/bucket/key", b"lost", if_match=etag)).status == 412
+    answer = await server.send("PUT", "/bucket/key", b"lost", if_match=etag)
+    assert answer.status == 412
     assert server.upstream.objects["bucket/key"].data == b"theirs"
+
     await server.put("/bucket/key", b"won", if_match=f'"{theirs.etag}"')
     server.upstream.remove("bucket", "key")
-    assert (await server.send("PUT", "/bucket/key", b"lost", if_match="*")).status == 404
+    answer = await server.send("PUT", "/bucket/key", b"lost", if_match="*")
+    assert answer.status == 404
+
     server.upstream.put("bucket", "new", b"theirs")
-    assert (await server.send("PUT", "/bucket/new", b"lost", if_none_match="*")).status == 412
+    answer = await server.send("PUT", "/bucket/new", b"lost", if_none_match="*")
+    assert answer.status == 412
     assert server.upstream.objects["bucket/new"].data == b"theirs"
     assert server.upstream.traces() == ["bucket/new"]
 
 
-async def test_precondition_is_not_lost_to_a_row_that_upstream_has_left_behind(server):
+async def test_condition_that_fails_on_an_outdated_row_is_decided_on_upstream(server):
     """This works even if no client has read the object since: a lock that was deleted can be taken again."""
     await server.put("/bucket/lock", b"ours")
     server.upstream.remove("bucket", "lock")
     await server.put("/bucket/lock", b"again", if_none_match="*")
+
     theirs = server.upstream.put("bucket", "lock", b"theirs")
     await server.put("/bucket/lock", b"third", if_match=f'"{theirs.etag}"')
+
     theirs = server.upstream.put("bucket", "lock", b"theirs again")
-    assert (await server.send("DELETE", "/bucket/lock", if_match=f'"{theirs.etag}"')).status == 204
+    answer = await server.send("DELETE", "/bucket/lock", if_match=f'"{theirs.etag}"')
+    assert answer.status == 204
     assert server.upstream.objects == {}
 
 
@@ -272,7 +305,8 @@ async def test_put_of_object_that_always_changes_upstream_is_503(server):
 async def test_delete_removes_a_foreign_overwrite(server):
     await server.put("/bucket/key", b"ours")
     server.upstream.put("bucket", "key", b"theirs")
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert server.upstream.objects == {}
     assert await server.row("key") is None
 
@@ -280,7 +314,8 @@ async def test_delete_removes_a_foreign_overwrite(server):
 async def test_condition_of_a_delete_is_decided_on_the_changed_object(server):
     etag = (await server.put("/bucket/key", b"ours")).headers["etag"]
     server.upstream.put("bucket", "key", b"theirs")
-    assert (await server.send("DELETE", "/bucket/key", if_match=etag)).status == 412
+    answer = await server.send("DELETE", "/bucket/key", if_match=etag)
+    assert answer.status == 412
     assert await server.get("/bucket/key") == b"theirs"
 
 
@@ -298,7 +333,8 @@ async def test_delete_by_date_keeps_an_object_that_was_written_again_with_the_sa
 async def test_delete_after_a_foreign_delete_succeeds(server):
     await server.put("/bucket/key", b"ours")
     server.upstream.remove("bucket", "key")
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert await server.row("key") is None
 
 
@@ -308,6 +344,7 @@ async def test_changed_source_is_copied_as_it_is_now(server):
     answer = await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/source")
     assert answer.text("ETag") == f"&quot;{theirs.etag}&quot;"
     assert await server.get("/bucket/copy") == b"theirs"
+
     server.upstream.remove("bucket", "source")
     gone = await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/source")
     assert gone.code == "NoSuchKey"
@@ -315,18 +352,19 @@ async def test_changed_source_is_copied_as_it_is_now(server):
 
 
 async def test_changed_object_is_authorized_again(server, monkeypatch):
-    """Permission to read and copy the old object is no permission for the new one."""
+    """Permission to read and copy the old object does not apply to the new one."""
 
     async def small_ones_only(access: Access) -> Decision:
-        found = access.object
-        return Decision.ALLOW if found is None or found.size == 4 else Decision.ABSTAIN
+        record = access.object
+        return Decision.ALLOW if record is None or record.size == 4 else Decision.ABSTAIN
 
     monkeypatch.setattr(server.services.authorizers[0], "authorize", small_ones_only)
     await server.put("/bucket/read", b"ours")
     await server.put("/bucket/copied", b"ours")
     server.upstream.put("bucket", "read", b"theirs")
     server.upstream.put("bucket", "copied", b"theirs")
-    assert (await server.send("GET", "/bucket/read")).code == "AccessDenied"
+    answer = await server.send("GET", "/bucket/read")
+    assert answer.code == "AccessDenied"
     copy = await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/copied")
     assert copy.code == "AccessDenied"
     assert await server.row("copy") is None
@@ -336,23 +374,25 @@ async def test_changed_object_is_authorized_again(server, monkeypatch):
 async def test_read_during_a_write_waits_for_its_commit(server, monkeypatch):
     """The new object is published but not committed: the row still describes the replaced object."""
     await server.put("/bucket/key", b"old")
-    commits = asyncio.Event()
-    going_on = asyncio.Event()
+    commit_reached = asyncio.Event()
+    resume = asyncio.Event()
     apply: Callable[..., Any] = server.engine.apply
 
     async def slow(command: Any) -> Any:
         if getattr(command, "reservation", None) and hasattr(command, "content"):
-            commits.set()
-            await going_on.wait()
+            commit_reached.set()
+            await resume.wait()
         return await apply(command)
 
     monkeypatch.setattr(server.engine, "apply", slow)
     put = asyncio.create_task(server.put("/bucket/key", b"new"))
-    await commits.wait()
+    await commit_reached.wait()
+
     get = asyncio.create_task(server.get("/bucket/key"))
     while not called(server, "open"):
         await asyncio.sleep(0)
-    going_on.set()
+
+    resume.set()
     assert await get == b"new"
     await put
     assert not called(server, "stat")

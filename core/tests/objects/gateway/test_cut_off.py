@@ -8,7 +8,7 @@ import asyncio
 import contextlib
 import lzma
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -31,16 +31,13 @@ def upstream(request) -> Upstream:
     return Upstream(content_tokens=request.param)
 
 
-@dataclass
-class Point:
-    """A point of a request at which the server stops forever."""
+def stop_at(server, point: str) -> asyncio.Event:
+    """Stop the server forever at ``point``. The event is set when a request gets there.
 
-    reached: asyncio.Event
-
-
-def stop_at(server, point: str) -> Point:
+    A point is a call to the cloud, or ``before:`` or ``after:`` with the name of a command.
+    """
     if ":" not in point:
-        return Point(server.upstream.pause(point).reached)
+        return server.upstream.pause(point).reached
     when, name = point.split(":")
     reached = asyncio.Event()
     apply: Callable[..., Any] = server.engine.apply
@@ -54,15 +51,15 @@ def stop_at(server, point: str) -> Point:
         return await asyncio.Event().wait()
 
     server.engine.apply = stopping
-    return Point(reached)
+    return reached
 
 
 async def cut_off(server, launch, point: str, method: str, path: str, body: bytes = b"", **headers: Any):
     """Kill the server when a request reaches ``point``, and start the next one."""
-    at = stop_at(server, point)
+    reached = stop_at(server, point)
     request = asyncio.create_task(server.send(method, path, body, **headers))
     async with asyncio.timeout(60):
-        await at.reached.wait()
+        await reached.wait()
     await server.die()
     server.upstream.heal()
     with contextlib.suppress(Exception):
@@ -70,32 +67,36 @@ async def cut_off(server, launch, point: str, method: str, path: str, body: byte
     return await launch()
 
 
-BEFORE = ["write", "seal", "before:Reserve", "after:Reserve", "publish"]
-AFTER = ["publish answered", "before:CommitObject", "after:CommitObject"]
+BEFORE_PUBLISH = ["write", "seal", "before:Reserve", "after:Reserve", "publish"]
+AFTER_PUBLISH = ["publish answered", "before:CommitObject", "after:CommitObject"]
 
 
 @pytest.mark.parametrize("upkeep", [True, False], ids=["upkeep", "request"])
 @pytest.mark.parametrize("old", [b"old", None], ids=["over an object", "over nothing"])
-@pytest.mark.parametrize("point", [*BEFORE, *AFTER])
+@pytest.mark.parametrize("point", [*BEFORE_PUBLISH, *AFTER_PUBLISH])
 async def test_interrupted_put_is_complete_or_absent(server, launch, point, old, upkeep):
     if old is not None:
         await server.put("/bucket/key", old, x_amz_meta_who="old")
+
     server = await cut_off(
         server, launch, point, "PUT", "/bucket/key", b"new", x_amz_meta_who="new", x_amz_acl="public-read"
     )
-    await settled(server, upkeep=upkeep)
-    if point in AFTER:
+    await resolve_intents(server, upkeep=upkeep)
+
+    if point in AFTER_PUBLISH:
         assert await server.get("/bucket/key") == b"new"
         row = await server.row("key")
         assert row.properties.attributes.metadata == {"who": "new"}
         assert row.properties.acl is not None
         assert row.properties.attributes.checksum is not None
     elif old is None:
-        assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
+        answer = await server.send("GET", "/bucket/key")
+        assert answer.code == "NoSuchKey"
     else:
         assert await server.get("/bucket/key") == old
         assert (await server.row("key")).properties.attributes.metadata == {"who": "old"}
-    await agree(server)
+    await assert_consistent(server)
+
     await server.put("/bucket/key", b"later")
     assert await server.get("/bucket/key") == b"later"
 
@@ -108,16 +109,17 @@ async def test_put_interrupted_by_an_earlier_release_is_committed(launch, upstre
     upstream.put("bucket", "key", b"new", headers={"content-type": "text/x"}, metadata={"who": "new"})
     server = await launch()
     (intent,) = await server.intents()
-    await settled(server, upkeep=True)
+    await resolve_intents(server, upkeep=True)
     row = await server.row("key")
     assert row.properties == intent.command.properties
     assert row.properties.tags == b"a=b"
     assert row.properties.attributes.metadata == {"who": "new"}
     assert await server.get("/bucket/key") == b"new"
-    await agree(server)
+    await assert_consistent(server)
 
 
-async def settled(server, *, upkeep: bool) -> None:
+async def resolve_intents(server, *, upkeep: bool) -> None:
+    """Let the background task resolve the intents, or else a write of the key that is refused."""
     if upkeep:
         await server.services.objects.recover()
     else:
@@ -125,20 +127,20 @@ async def settled(server, *, upkeep: bool) -> None:
     assert await server.intents() == []
 
 
-async def agree(server) -> None:
+async def assert_consistent(server) -> None:
     """The metadata matches the cloud, and the cloud has no other data."""
     listing = await server.engine.list_objects(
         (await server.bucket()).id, prefix="", delimiter="", after="", limit=100
     )
     rows = [await server.row(entry.key) for entry in listing.entries]
-    held = {name: found.token for name, found in server.upstream.objects.items()}
-    assert {row.blob: row.token for row in rows} == held
-    assert sorted(server.upstream.traces()) == sorted(held)
+    upstream_tokens = {name: stored.token for name, stored in server.upstream.objects.items()}
+    assert {row.blob: row.token for row in rows} == upstream_tokens
+    assert sorted(server.upstream.traces()) == sorted(upstream_tokens)
 
 
 @pytest.mark.parametrize("upkeep", [True, False], ids=["upkeep", "request"])
 @pytest.mark.parametrize(
-    ("point", "gone"),
+    ("point", "is_deleted"),
     [
         ("before:Reserve", False),
         ("after:Reserve", False),
@@ -148,13 +150,14 @@ async def agree(server) -> None:
         ("after:DeleteObject", True),
     ],
 )
-async def test_interrupted_delete_is_complete_or_absent(server, launch, point, gone, upkeep):
+async def test_interrupted_delete_is_complete_or_absent(server, launch, point, is_deleted, upkeep):
     await server.put("/bucket/key", b"old")
     server = await cut_off(server, launch, point, "DELETE", "/bucket/key")
-    await settled(server, upkeep=upkeep)
-    await agree(server)
-    if gone:
-        assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
+    await resolve_intents(server, upkeep=upkeep)
+    await assert_consistent(server)
+    if is_deleted:
+        answer = await server.send("GET", "/bucket/key")
+        assert answer.code == "NoSuchKey"
     else:
         assert await server.get("/bucket/key") == b"old"
 
@@ -167,40 +170,46 @@ async def test_interrupted_identical_overwrite_is_resolved_by_upstream_state(ser
     await server.services.objects.recover()
     row = await server.row("key")
     assert row.properties.attributes.metadata == server.upstream.objects["bucket/key"].metadata
-    await agree(server)
+    await assert_consistent(server)
 
 
 @pytest.fixture
-def silent(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_digests(monkeypatch: pytest.MonkeyPatch) -> None:
     """The cloud returns no digest of the bytes, like AWS for encrypted objects."""
     stat = NativeMemoryBackend.stat
 
-    async def tell_nothing(storage: NativeMemoryBackend, name: str) -> UpstreamObject | None:
-        found = await stat(storage, name)
-        return found and replace(found, fingerprint="", etag=None)
+    async def stat_without_digests(storage: NativeMemoryBackend, name: str) -> UpstreamObject | None:
+        described = await stat(storage, name)
+        return described and replace(described, fingerprint="", etag=None)
 
-    monkeypatch.setattr(NativeMemoryBackend, "stat", tell_nothing)
+    monkeypatch.setattr(NativeMemoryBackend, "stat", stat_without_digests)
 
 
-@pytest.mark.usefixtures("silent")
+@pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("old", [b"old", None], ids=["over an object", "over nothing"])
-@pytest.mark.parametrize(("point", "done"), [("publish", False), ("publish answered", True)])
-async def test_put_without_a_digest_is_recognised_by_its_other_properties(server, launch, point, old, done):
+@pytest.mark.parametrize(("point", "is_published"), [("publish", False), ("publish answered", True)])
+async def test_put_without_a_digest_is_recognised_by_its_other_properties(
+    server, launch, point, old, is_published
+):
     if old is not None:
         await server.put("/bucket/key", old, x_amz_meta_who="old")
     headers = {"x_amz_meta_who": "new", "x_amz_acl": "public-read"}
+
     server = await cut_off(server, launch, point, "PUT", "/bucket/key", b"new", **headers)
     await server.services.objects.recover()
-    await agree(server)
+
+    await assert_consistent(server)
     row = await server.row("key")
-    assert (None if row is None else row.properties.attributes.metadata["who"]) == (
-        "new" if done else old and "old"
-    )
-    if done:
+    if is_published:
+        assert row.properties.attributes.metadata["who"] == "new"
         assert row.properties.acl is not None
+    elif old is None:
+        assert row is None
+    else:
+        assert row.properties.attributes.metadata["who"] == "old"
 
 
-@pytest.mark.usefixtures("silent")
+@pytest.mark.usefixtures("no_digests")
 async def test_foreign_object_is_not_taken_for_our_write_without_a_digest(server, launch):
     await server.put("/bucket/key", b"old")
     for theirs in (b"of another size", b"new"):
@@ -211,22 +220,26 @@ async def test_foreign_object_is_not_taken_for_our_write_without_a_digest(server
         await server.services.objects.recover()
         assert await server.get("/bucket/key") == theirs
         assert (await server.row("key")).properties.attributes.metadata == {}
-        await agree(server)
+        await assert_consistent(server)
 
 
-@pytest.mark.usefixtures("silent")
+@pytest.mark.usefixtures("no_digests")
 async def test_completion_without_a_digest_ends_its_upload(server, launch):
     upload = (await server.send("POST", "/bucket/key?uploads", x_amz_meta_who="new")).text("UploadId")
     part = await server.put(f"/bucket/key?partNumber=2&uploadId={upload}", b"part")
-    body = MULTIPART.format(part.headers["etag"]).encode()
+    body = COMPLETION.format(part.headers["etag"]).encode()
     path = f"/bucket/key?uploadId={upload}"
+
     server = await cut_off(server, launch, "publish answered", "POST", path, body)
     await server.services.objects.recover()
-    headed = await server.send("HEAD", "/bucket/key")
-    assert headed.headers["etag"].endswith('-1"')
-    assert (await server.send("GET", f"/bucket/key?uploadId={upload}")).code == "NoSuchUpload"
+
+    head = await server.send("HEAD", "/bucket/key")
+    assert head.headers["etag"].endswith('-1"')
+
+    answer = await server.send("GET", f"/bucket/key?uploadId={upload}")
+    assert answer.code == "NoSuchUpload"
     await remove_garbage(server.services)
-    await agree(server)
+    await assert_consistent(server)
 
 
 async def test_foreign_write_after_an_interrupted_put_is_adopted(server, launch):
@@ -237,7 +250,7 @@ async def test_foreign_write_after_an_interrupted_put_is_adopted(server, launch)
     await server.services.objects.recover()
     assert await server.get("/bucket/key") == b"theirs"
     assert (await server.row("key")).properties.acl == acl
-    await agree(server)
+    await assert_consistent(server)
 
 
 async def test_foreign_delete_after_an_interrupted_put_removes_the_row(server, launch):
@@ -245,7 +258,8 @@ async def test_foreign_delete_after_an_interrupted_put_removes_the_row(server, l
     server = await cut_off(server, launch, "publish answered", "PUT", "/bucket/key", b"new")
     server.upstream.remove("bucket", "key")
     await server.services.objects.recover()
-    assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
     assert await server.intents() == []
 
 
@@ -253,7 +267,8 @@ async def test_foreign_object_is_not_imported_by_an_unpublished_put(server, laun
     server = await cut_off(server, launch, "publish", "PUT", "/bucket/key", b"new")
     server.upstream.put("bucket", "key", b"theirs")
     await server.services.objects.recover()
-    assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
     assert await server.intents() == []
     assert server.upstream.objects["bucket/key"].data == b"theirs"
 
@@ -263,8 +278,11 @@ async def test_unresolved_intent_is_kept_and_blocks_no_other_key(server, launch,
     server.upstream.fail("stat", Unavailable("upstream is down"), times=3)
     assert await server.services.objects.recover() == 0
     assert "upstream is down" in caplog.text
-    assert (await server.send("PUT", "/bucket/key", b"newer")).status == 503
+
+    answer = await server.send("PUT", "/bucket/key", b"newer")
+    assert answer.status == 503
     await server.put("/bucket/another", b"body")
+
     server.upstream.heal()
     assert await server.services.objects.recover() == 1
     assert await server.get("/bucket/key") == b"new"
@@ -278,7 +296,7 @@ async def test_lost_answer_to_a_put_is_resolved(server, published):
     answer = await server.send("PUT", "/bucket/key", b"new")
     assert answer.status == (200 if published else 503)
     assert await server.get("/bucket/key") == (b"new" if published else b"old")
-    await agree(server)
+    await assert_consistent(server)
 
 
 @pytest.mark.parametrize("removed", [True, False])
@@ -287,7 +305,7 @@ async def test_lost_answer_to_a_delete_is_resolved(server, removed):
     server.upstream.fail("delete answered" if removed else "delete", Unavailable("no answer"))
     answer = await server.send("DELETE", "/bucket/key")
     assert answer.status == (204 if removed else 503)
-    await agree(server)
+    await assert_consistent(server)
 
 
 async def test_lost_answer_is_resolved_once_upstream_is_back(server, monkeypatch):
@@ -295,8 +313,10 @@ async def test_lost_answer_is_resolved_once_upstream_is_back(server, monkeypatch
     await server.put("/bucket/key", b"old")
     server.upstream.fail("publish answered", Unavailable("no answer"))
     server.upstream.fail("stat", Unavailable("upstream is down"), times=1_000_000)
-    assert (await server.send("PUT", "/bucket/key", b"new")).status == 503
+    answer = await server.send("PUT", "/bucket/key", b"new")
+    assert answer.status == 503
     assert len(await server.intents()) == 1
+
     server.upstream.heal()
 
     async def has_no_intents() -> bool:
@@ -304,28 +324,32 @@ async def test_lost_answer_is_resolved_once_upstream_is_back(server, monkeypatch
 
     await async_wait_for(has_no_intents)
     assert await server.get("/bucket/key") == b"new"
-    await agree(server)
+    await assert_consistent(server)
 
 
-@pytest.mark.parametrize("refusal", [MetadataFull("full"), MetadataUnavailable("nobody knows")])
+@pytest.mark.parametrize("refusal", [MetadataFull("full"), MetadataUnavailable("unknown result")])
 async def test_published_put_is_recorded_once_metadata_is_back(server, monkeypatch, refusal):
     """The old object was replaced. If the new one were removed, nothing would be left."""
     await server.put("/bucket/key", b"old")
     apply = server.engine.apply
-    full = True
+    is_failing = True
 
     async def refusing(command: Any) -> Any:
-        if full and type(command).__name__ == "CommitObject":
+        if is_failing and type(command).__name__ == "CommitObject":
             raise refusal
         return await apply(command)
 
     monkeypatch.setattr(server.engine, "apply", refusing)
-    assert (await server.send("PUT", "/bucket/key", b"new")).status in (500, 507)
+    answer = await server.send("PUT", "/bucket/key", b"new")
+    assert answer.status in (500, 507)
     assert server.upstream.objects["bucket/key"].data == b"new"
-    assert (await server.send("GET", "/bucket/key")).status in (500, 507)
-    full = False
+
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.status in (500, 507)
+
+    is_failing = False
     assert await server.get("/bucket/key") == b"new"
-    await agree(server)
+    await assert_consistent(server)
 
 
 async def test_interrupted_copy_is_complete_or_absent(server, launch):
@@ -337,15 +361,15 @@ async def test_interrupted_copy_is_complete_or_absent(server, launch):
         )
         await server.services.objects.recover()
         assert await server.get("/bucket/key") == body
-        await agree(server)
+        await assert_consistent(server)
 
 
 PART = "<Part><PartNumber>2</PartNumber><ETag>{}</ETag></Part>"
-MULTIPART = f"<CompleteMultipartUpload>{PART}</CompleteMultipartUpload>"
+COMPLETION = f"<CompleteMultipartUpload>{PART}</CompleteMultipartUpload>"
 
 
 @pytest.mark.parametrize(
-    ("point", "done"),
+    ("point", "is_published"),
     [
         ("seal", False),
         ("before:Reserve", False),
@@ -356,22 +380,25 @@ MULTIPART = f"<CompleteMultipartUpload>{PART}</CompleteMultipartUpload>"
         ("after:CompleteUpload", True),
     ],
 )
-async def test_interrupted_completion_can_be_repeated(server, launch, point, done):
+async def test_interrupted_completion_can_be_repeated(server, launch, point, is_published):
     await server.put("/bucket/key", b"old")
     upload = (await server.send("POST", "/bucket/key?uploads", x_amz_meta_who="new")).text("UploadId")
     part = await server.put(f"/bucket/key?partNumber=2&uploadId={upload}", b"part")
-    body = MULTIPART.format(part.headers["etag"]).encode()
+    body = COMPLETION.format(part.headers["etag"]).encode()
     path = f"/bucket/key?uploadId={upload}"
+
     server = await cut_off(server, launch, point, "POST", path, body)
     await server.services.objects.recover()
-    assert await server.get("/bucket/key") == (b"part" if done else b"old")
+    assert await server.get("/bucket/key") == (b"part" if is_published else b"old")
+
     again = await server.send("POST", path, body)
     assert again.status == 200
     assert again.text("ETag").endswith("-1&quot;")
-    headed = await server.send("HEAD", "/bucket/key?partNumber=1")
-    assert headed.status == 206
-    assert headed.headers["x-amz-mp-parts-count"] == "1"
-    assert headed.headers["x-amz-meta-who"] == "new"
+    head = await server.send("HEAD", "/bucket/key?partNumber=1")
+    assert head.status == 206
+    assert head.headers["x-amz-mp-parts-count"] == "1"
+    assert head.headers["x-amz-meta-who"] == "new"
     assert await server.get("/bucket/key") == b"part"
+
     await remove_garbage(server.services)
-    await agree(server)
+    await assert_consistent(server)

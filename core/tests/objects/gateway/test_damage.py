@@ -20,23 +20,28 @@ LARGE = bytes(range(256)) * 16_384
 
 def damage(server, key: str = "key") -> None:
     """Change one byte in the middle. ETag, size and date stay the same."""
-    held = server.upstream.objects[f"bucket/{key}"]
-    middle = len(held.data) // 2
-    changed = bytes([held.data[middle] ^ 1])
-    data = held.data[:middle] + changed + held.data[middle + 1 :]
-    server.upstream.objects[f"bucket/{key}"] = replace(held, data=data)
+    stored = server.upstream.objects[f"bucket/{key}"]
+    middle = len(stored.data) // 2
+    changed = bytes([stored.data[middle] ^ 1])
+    data = stored.data[:middle] + changed + stored.data[middle + 1 :]
+    server.upstream.objects[f"bucket/{key}"] = replace(stored, data=data)
 
 
 def crc32(body: bytes) -> str:
     return base64.b64encode(zlib.crc32(body).to_bytes(4, "big")).decode()
 
 
-async def assert_noticed(server, body: bytes, caplog) -> None:
+async def damage_and_assert_read_fails(server, body: bytes, caplog) -> None:
     assert await server.get("/bucket/key") == body
     damage(server)
+
     answer = await server.send("GET", "/bucket/key")
-    assert answer.status == (500 if body is SMALL else 200)
-    assert answer.status == 500 or not answer.whole
+
+    if body is SMALL:
+        assert answer.status == 500
+    else:
+        assert answer.status == 200
+        assert not answer.whole
     assert "Damaged: " in caplog.text
     assert DAMAGED_READS.family(server.services).samples == [[[], 1]]
     assert (await server.get("/bucket/key", range="bytes=0-1")) == body[:2]
@@ -48,29 +53,32 @@ async def test_damaged_object_is_an_error_or_ends_too_early(server, caplog, body
     value = {"crc32": crc32(body), "sha256": base64.b64encode(hashlib.sha256(body).digest()).decode()}
     headers = {f"x_amz_checksum_{algorithm}": value[algorithm]} if algorithm in value else {}
     await server.put("/bucket/key", body, **headers)
-    await assert_noticed(server, body, caplog)
+    await damage_and_assert_read_fails(server, body, caplog)
 
 
 async def test_damaged_object_that_others_wrote_is_compared_with_its_etag(server, caplog):
     await server.put("/bucket/key", b"ours")
     server.upstream.put("bucket", "key", LARGE)
-    await assert_noticed(server, LARGE, caplog)
+    await damage_and_assert_read_fails(server, LARGE, caplog)
 
 
 async def put_in_parts(server, *parts: bytes, **headers: str) -> None:
     """Upload /bucket/key in parts. They have a CRC32 if ``headers`` request one."""
     path = "/bucket/key"
-    upload = (await server.send("POST", f"{path}?uploads", **headers)).text("UploadId")
+    created = await server.send("POST", f"{path}?uploads", **headers)
+    upload = created.text("UploadId")
+
     listed = ""
     for number, part in enumerate(parts, 1):
-        given = {"x_amz_checksum_crc32": crc32(part)} if headers else {}
-        etag = (await server.put(f"{path}?partNumber={number}&uploadId={upload}", part, **given)).headers[
-            "etag"
-        ]
-        told = f"<ChecksumCRC32>{crc32(part)}</ChecksumCRC32>" if headers else ""
-        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag>{told}</Part>"
+        part_headers = {"x_amz_checksum_crc32": crc32(part)} if headers else {}
+        uploaded = await server.put(f"{path}?partNumber={number}&uploadId={upload}", part, **part_headers)
+        etag = uploaded.headers["etag"]
+        crc_element = f"<ChecksumCRC32>{crc32(part)}</ChecksumCRC32>" if headers else ""
+        listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag>{crc_element}</Part>"
+
     document = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
-    assert (await server.send("POST", f"{path}?uploadId={upload}", document)).status == 200
+    answer = await server.send("POST", f"{path}?uploadId={upload}", document)
+    assert answer.status == 200
     checksum = (await server.row("key")).properties.attributes.checksum
     assert checksum.type == ("COMPOSITE" if headers else "FULL_OBJECT")
 
@@ -80,18 +88,18 @@ async def put_in_parts(server, *parts: bytes, **headers: str) -> None:
 )
 async def test_damaged_multipart_object_is_compared_with_the_checksums_of_its_parts(server, caplog, headers):
     await put_in_parts(server, LARGE * 2, b"the end", **headers)
-    await assert_noticed(server, LARGE * 2 + b"the end", caplog)
+    await damage_and_assert_read_fails(server, LARGE * 2 + b"the end", caplog)
 
 
 @pytest.mark.parametrize("upstream", [Upstream(content_tokens=True)], ids=["ETags"])
 async def test_damaged_object_is_noticed_after_others_wrote_the_same_parts_again(server, caplog, upstream):
     """The new row has no parts, so it keeps the checksum that was combined from the old parts."""
     await put_in_parts(server, LARGE * 2, b"the end", x_amz_checksum_algorithm="CRC32")
-    held = server.upstream.objects["bucket/key"]
-    server.upstream.objects["bucket/key"] = replace(held, modified=held.modified + 3_600_000)
+    stored = server.upstream.objects["bucket/key"]
+    server.upstream.objects["bucket/key"] = replace(stored, modified=stored.modified + 3_600_000)
     answer = await server.send("GET", "/bucket/key", x_amz_checksum_mode="ENABLED")
     assert answer.headers["x-amz-checksum-crc32"] == crc32(LARGE * 2 + b"the end")
-    await assert_noticed(server, LARGE * 2 + b"the end", caplog)
+    await damage_and_assert_read_fails(server, LARGE * 2 + b"the end", caplog)
 
 
 async def test_event_loop_runs_while_a_read_combines_the_checksums_of_many_parts(server, monkeypatch):
@@ -104,16 +112,19 @@ async def test_event_loop_runs_while_a_read_combines_the_checksums_of_many_parts
     async def parts(segments):
         return [part] * count
 
-    async def others() -> None:
+    async def count_turns() -> None:
         nonlocal turns
         while True:
             turns += 1
             await asyncio.sleep(0)
 
     monkeypatch.setattr(server.engine, "parts", parts)
-    other = asyncio.ensure_future(others())
-    assert await known_checksum(server.engine, replace(row, size=count * part.size)) is not None
-    other.cancel()
+    counting = asyncio.ensure_future(count_turns())
+
+    checksum = await known_checksum(server.engine, replace(row, size=count * part.size))
+
+    counting.cancel()
+    assert checksum is not None
     assert turns >= 3
 
 
@@ -128,9 +139,10 @@ async def test_object_that_a_read_found_damaged_is_not_copied(server, copied_ran
     headers = {"x_amz_copy_source": "/bucket/key"}
     if copied_range is not None:
         upload = await server.send("POST", "/bucket/target?uploads")
-        upload_id = upload.body.decode().partition("<UploadId>")[2].partition("<")[0]
+        upload_id = upload.text("UploadId")
         path += f"?partNumber=1&uploadId={upload_id}"
         headers["x_amz_copy_source_range"] = copied_range
 
-    assert (await server.send("PUT", path, **headers)).status == 500
+    answer = await server.send("PUT", path, **headers)
+    assert answer.status == 500
     assert await server.get("/bucket/target") == b"intact"

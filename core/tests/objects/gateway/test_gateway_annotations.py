@@ -13,10 +13,13 @@ ALGORITHM = "x-amz-server-side-encryption"
 
 async def test_copy_has_annotations_and_overwrite_removes_them(server: Any) -> None:
     await server.put("/bucket/old", b"data")
-    assert (await server.send("PUT", f"/bucket/old{NOTE}", b"text")).status == 200
-    assert (await server.send("PUT", "/bucket/new", x_amz_copy_source="bucket/old")).status == 200
+    await server.put(f"/bucket/old{NOTE}", b"text")
+
+    await server.put("/bucket/new", b"", x_amz_copy_source="bucket/old")
     await server.put("/bucket/old", b"other")
-    assert (await server.send("GET", f"/bucket/old{NOTE}")).status == 404
+
+    answer = await server.send("GET", f"/bucket/old{NOTE}")
+    assert answer.status == 404
     assert await server.get(f"/bucket/new{NOTE}") == b"text"
     assert await server.get("/bucket/new") == b"data"
 
@@ -33,8 +36,11 @@ async def test_annotation_is_501_if_the_gateway_passed_an_encryption_to_the_clou
     await server.put("/bucket/encrypted", b"data", **encryption)
     await server.put("/bucket/plain", b"data")
     await server.put(f"/bucket/plain{NOTE}", b"text")
+
     put = await server.send("PUT", f"/bucket/encrypted{NOTE}", b"text")
     copy = await server.send("PUT", "/bucket/copy", x_amz_copy_source="bucket/plain", **encryption)
+
     assert put.status == status
     assert copy.status == status
-    assert (await server.row("copy") is None) is (status == 501)
+    is_copied = await server.row("copy") is not None
+    assert is_copied == (status == 200)

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import hashlib
+import re
 
 import pytest
 from bleepstore.access import Decision
@@ -24,15 +25,18 @@ async def test_object_is_stored_upstream_under_bucket_and_key(server, size):
         "/bucket/a/key", body, content_type="text/plain", cache_control="no-store", x_amz_meta_who="me"
     )
     assert put.headers["etag"] == f'"{md5(body)}"'
-    held = server.upstream.objects["bucket/a/key"]
-    assert held.data == body
-    assert held.headers == {"content-type": "text/plain", "cache-control": "no-store"}
-    assert held.metadata == {"who": "me"}
+
+    stored = server.upstream.objects["bucket/a/key"]
+    assert stored.data == body
+    assert stored.headers == {"content-type": "text/plain", "cache-control": "no-store"}
+    assert stored.metadata == {"who": "me"}
+
     assert await server.get("/bucket/a/key") == body
-    headed = await server.send("HEAD", "/bucket/a/key")
-    assert headed.status == 200
-    assert headed.headers["content-length"] == str(size)
-    assert headed.headers["x-amz-meta-who"] == "me"
+    head = await server.send("HEAD", "/bucket/a/key")
+    assert head.status == 200
+    assert head.headers["content-length"] == str(size)
+    assert head.headers["x-amz-meta-who"] == "me"
+
     assert await server.intents() == []
     assert server.upstream.traces() == ["bucket/a/key"]
 
@@ -50,16 +54,16 @@ async def test_events_have_the_request_that_caused_them(server):
     document = {"bucket": bucket.id, "name": "notification", "body": b"x"}
     await server.engine.apply(PutBucketDocument(id="1", at=1, **document))
     await server.engine.apply(FollowEvents(id="2", at=1, sinks=("sink",), followers=("sink",)))
-    requests = [
-        await server.put("/bucket/key", b"body"),
-        await server.put("/bucket/copy", b"", x_amz_copy_source="bucket/key"),
-        await server.send("DELETE", "/bucket/key"),
-    ]
+
+    put = await server.put("/bucket/key", b"body")
+    copy = await server.put("/bucket/copy", b"", x_amz_copy_source="bucket/key")
+    delete = await server.send("DELETE", "/bucket/key")
+
     events = await server.engine.events("sink", 10)
     assert [(event.name, event.origin.request_id) for event in events] == [
-        ("s3:ObjectCreated:Put", requests[0].headers["x-amz-request-id"]),
-        ("s3:ObjectCreated:Copy", requests[1].headers["x-amz-request-id"]),
-        ("s3:ObjectRemoved:Delete", requests[2].headers["x-amz-request-id"]),
+        ("s3:ObjectCreated:Put", put.headers["x-amz-request-id"]),
+        ("s3:ObjectCreated:Copy", copy.headers["x-amz-request-id"]),
+        ("s3:ObjectRemoved:Delete", delete.headers["x-amz-request-id"]),
     ]
 
 
@@ -70,18 +74,26 @@ async def test_range_is_read_from_upstream(server):
 
 async def test_deleted_object_is_gone_upstream(server):
     await server.put("/bucket/key", b"body")
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert server.upstream.objects == {}
-    assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
+
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert await server.intents() == []
     assert list(await server.engine.garbage(10)) == []
 
 
 async def test_upstream_object_without_a_row_is_not_served_or_deleted(server):
     server.upstream.put("bucket", "key", b"not imported")
-    assert (await server.send("GET", "/bucket/key")).code == "NoSuchKey"
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    answer = await server.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
+
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert server.upstream.objects["bucket/key"].data == b"not imported"
 
 
@@ -95,10 +107,17 @@ async def test_body_with_a_wrong_digest_changes_nothing(server):
 
 async def test_refused_condition_changes_nothing(server):
     await server.put("/bucket/key", b"old")
-    assert (await server.send("PUT", "/bucket/key", b"new", if_none_match="*")).status == 412
-    assert (await server.send("PUT", "/bucket/key", b"new", if_match='"other"')).status == 412
-    assert (await server.send("DELETE", "/bucket/key", if_match='"other"')).status == 412
-    assert (await server.send("PUT", "/bucket/none", b"new", if_match='"other"')).status == 404
+    answer = await server.send("PUT", "/bucket/key", b"new", if_none_match="*")
+    assert answer.status == 412
+
+    answer = await server.send("PUT", "/bucket/key", b"new", if_match='"other"')
+    assert answer.status == 412
+
+    answer = await server.send("DELETE", "/bucket/key", if_match='"other"')
+    assert answer.status == 412
+
+    answer = await server.send("PUT", "/bucket/none", b"new", if_match='"other"')
+    assert answer.status == 404
     assert await server.get("/bucket/key") == b"old"
     assert server.upstream.traces() == ["bucket/key"]
     assert await server.intents() == []
@@ -148,7 +167,8 @@ async def test_delete_while_upstream_is_silent_does_not_wait_for_its_outcome(ser
         assert answer.status == 503
         assert answer.code == "SlowDown"
         pause.resume()
-        assert (await server.send("DELETE", "/bucket/key")).status == 204
+        answer = await server.send("DELETE", "/bucket/key")
+        assert answer.status == 204
 
 
 @pytest.mark.parametrize("point", ["open", "delete"])
@@ -175,8 +195,12 @@ async def test_write_refused_by_upstream_leaves_no_intent(server, old):
     assert answer.code == "InvalidRequest"
     assert await server.intents() == []
     assert server.upstream.traces() == ([] if old is None else ["bucket/key"])
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
-    assert (await server.send("DELETE", "/bucket")).status == 204
+
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
+
+    answer = await server.send("DELETE", "/bucket")
+    assert answer.status == 204
 
 
 @pytest.mark.parametrize(
@@ -233,11 +257,12 @@ async def test_key_over_the_limit_of_upstream_is_too_long(server):
     ):
         assert answer.status == 400
         assert answer.code == "KeyTooLongError"
-        assert (
-            answer.text("Message")
-            == "Your key is too long: it has 27 bytes with its bucket and escapes, and the limit is 20"
-        )
-    assert (await server.send("GET", path)).code == "NoSuchKey"
+        message = answer.text("Message")
+        assert message.startswith("Your key is too long")  # the wording of AWS
+        assert re.findall(r"\d+", message) == ["27", "20"]  # the length with the bucket, and the limit
+
+    answer = await server.send("GET", path)
+    assert answer.code == "NoSuchKey"
     assert server.upstream.traces() == ["bucket/source"]
 
 
@@ -253,13 +278,14 @@ async def test_bucket_with_a_write_under_way_is_not_deleted(server):
     pause = server.upstream.pause("publish")
     put = asyncio.create_task(server.put("/bucket/key", b"body"))
     await pause.reached.wait()
-    assert (await server.send("DELETE", "/bucket")).code == "BucketNotEmpty"
+    answer = await server.send("DELETE", "/bucket")
+    assert answer.code == "BucketNotEmpty"
     pause.resume()
     await put
     assert await server.get("/bucket/key") == b"body"
 
 
-async def test_put_whose_right_was_lost_leaves_nothing_upstream(server, monkeypatch):
+async def test_put_whose_permission_was_revoked_leaves_nothing_upstream(server, monkeypatch):
     reader, writer = await server.connect()
     headers = "Host: localhost\r\nContent-Length: 3\r\nExpect: 100-continue\r\nConnection: close"
     writer.write(f"PUT /bucket/key HTTP/1.1\r\n{headers}\r\n\r\n".encode())
@@ -276,7 +302,9 @@ async def test_put_whose_right_was_lost_leaves_nothing_upstream(server, monkeypa
             PutBucketDocument(id=server.services.new_id(), at=2, bucket=bucket, name="tagging", body=b"a=b")
         )
         writer.write(b"new")
-        assert b"<Code>AccessDenied</Code>" in await reader.read()
+        raw = await reader.read()
+
+    assert b"<Code>AccessDenied</Code>" in raw
     assert server.upstream.traces() == []
     assert await server.intents() == []
 

@@ -19,7 +19,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
 PUBLIC = {"x_amz_tagging": "access=public"}
 SECRET = {"x_amz_tagging": "access=secret", "x_amz_acl": "authenticated-read"}
-STRANGER = {"x_stranger": "yes"}
+OUTSIDER = {"x_outsider": "yes"}
 """The header of a client that may not read secret objects."""
 PART = "<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>"
 PARTS = f"<CompleteMultipartUpload>{PART}</CompleteMultipartUpload>"
@@ -39,7 +39,7 @@ async def reader(launch, monkeypatch):
 
     async def authorize(access) -> Decision:
         is_secret = access.object is not None and access.object.properties.tags == b"access=secret"
-        return Decision.DENY if is_secret and "x-stranger" in access.exchange.headers else Decision.ALLOW
+        return Decision.DENY if is_secret and "x-outsider" in access.exchange.headers else Decision.ALLOW
 
     server.services.authorizers[0].authorize = authorize
     await server.put("/bucket/key", b"old", **PUBLIC)
@@ -110,7 +110,8 @@ writes_of_bytes = pytest.mark.parametrize("kind", ["put", "copy", "upload"])
 @writes_of_bytes
 async def test_get_completes_a_published_write_and_is_authorized_again(reader, writer, kind):
     write = await stall_write(writer, kind, "publish answered")
-    assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 403
+    answer = await reader.send("GET", "/bucket/key", **OUTSIDER)
+    assert answer.status == 403
     assert await reader.get("/bucket/key") == b"new"
     row = await reader.row("key")
     commands = reader.engine_seq()
@@ -133,7 +134,8 @@ async def test_get_completes_a_published_write_and_is_authorized_again(reader, w
 )
 async def test_other_reads_of_a_published_write_are_authorized_again(reader, writer, method, path, headers):
     write = await stall_write(writer, "put", "publish answered")
-    assert (await reader.send(method, path, **headers, **STRANGER)).status == 403
+    answer = await reader.send(method, path, **headers, **OUTSIDER)
+    assert answer.status == 403
     assert await reader.row("copy") is None
     await write.finish()
 
@@ -141,11 +143,14 @@ async def test_other_reads_of_a_published_write_are_authorized_again(reader, wri
 async def test_write_that_arrives_between_authorization_and_read_is_not_served(reader, writer):
     arrived = reader.upstream.pause("publish answered")
     write = await stall_write(writer, "put", "publish")
-    assert await reader.get("/bucket/key", **STRANGER) == b"old"
-    read = await stall(reader, "open", "GET", "/bucket/key", **STRANGER)
+    assert await reader.get("/bucket/key", **OUTSIDER) == b"old"
+
+    read = await stall(reader, "open", "GET", "/bucket/key", **OUTSIDER)
     write.resume()
     await arrived.reached.wait()
-    assert (await read.finish()).status == 403
+    answer = await read.finish()
+    assert answer.status == 403
+
     arrived.resume()
     assert (await write.request).status == 200
 
@@ -156,7 +161,9 @@ async def test_read_keeps_the_intent_of_a_write_that_has_not_arrived(reader, wri
     row = await reader.row("key")
     assert (await reader.services.objects.renew(await reader.bucket(), row)).seq == row.seq
     assert len(await reader.intents()) == 1
-    assert (await write.finish()).status == 200
+
+    answer = await write.finish()
+    assert answer.status == 200
 
 
 async def test_get_completes_a_write_of_the_same_bytes_with_a_later_date(reader, writer):
@@ -164,22 +171,28 @@ async def test_get_completes_a_write_of_the_same_bytes_with_a_later_date(reader,
     if reader.upstream.content_tokens:
         headers = reader.upstream.objects["bucket/key"].headers
         reader.upstream.put("bucket", "key", b"old", headers=headers, modified=int(time.time() + 60) * 1000)
-    assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 403
-    assert (await write.finish()).status == 200
+    answer = await reader.send("GET", "/bucket/key", **OUTSIDER)
+    assert answer.status == 403
+
+    answer = await write.finish()
+    assert answer.status == 200
 
 
 async def test_get_does_not_adopt_unknown_bytes_during_a_write(reader, writer):
     write = await stall_write(writer, "put", "publish answered")
     reader.upstream.put("bucket", "key", b"ne")
-    assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 503
+    answer = await reader.send("GET", "/bucket/key", **OUTSIDER)
+    assert answer.status == 503
     await write.finish()
 
 
 async def test_get_completes_a_delete(reader, writer):
     delete = await stall(writer, "delete answered", "DELETE", "/bucket/key")
-    assert (await reader.send("GET", "/bucket/key")).code == "NoSuchKey"
+    answer = await reader.send("GET", "/bucket/key")
+    assert answer.code == "NoSuchKey"
     await reader.put("/bucket/key", b"later")
-    assert (await delete.finish()).status == 204
+    answer = await delete.finish()
+    assert answer.status == 204
     assert await reader.get("/bucket/key") == b"later"
 
 
@@ -195,7 +208,8 @@ async def test_get_completes_a_delete(reader, writer):
 async def test_completed_write_succeeds_and_keeps_later_changes(reader, writer, method, path, body):
     write = await stall_write(writer, "put", "publish answered")
     etag = (await reader.send("GET", "/bucket/key")).headers["etag"]
-    assert (await reader.send(method, path, body)).status in (200, 204)
+    answer = await reader.send(method, path, body)
+    assert answer.status in (200, 204)
     commands = reader.engine_seq()
     answer = await write.finish()
     assert answer.status == 200
@@ -225,14 +239,18 @@ async def test_completed_write_is_not_repeated_if_the_cloud_refuses_a_second_att
 async def test_late_write_records_its_own_acl(reader, writer, kind, is_adopted):
     write = await stall_write(writer, kind, "publish")
     await release_as_expired(reader)
+
     arrived = reader.upstream.pause("publish answered")
     write.resume()
     await arrived.reached.wait()
     if is_adopted:
         await reader.get("/bucket/key")
+
     arrived.resume()
     assert (await write.request).status == 500
-    assert (await reader.send("GET", "/bucket/key", **STRANGER)).status == 403
+
+    answer = await reader.send("GET", "/bucket/key", **OUTSIDER)
+    assert answer.status == 403
     assert await reader.get("/bucket/key") == b"new"
     assert await reader.intents() == []
 
@@ -240,8 +258,11 @@ async def test_late_write_records_its_own_acl(reader, writer, kind, is_adopted):
 async def test_late_delete_is_not_acknowledged_while_its_row_exists(reader, writer):
     deletion = await stall(writer, "delete", "DELETE", "/bucket/key")
     await release_as_expired(reader)
-    assert (await deletion.finish()).status == 500
-    assert (await reader.send("GET", "/bucket/key")).status == 404
+    answer = await deletion.finish()
+    assert answer.status == 500
+
+    answer = await reader.send("GET", "/bucket/key")
+    assert answer.status == 404
 
 
 async def test_late_write_keeps_the_row_of_a_write_that_overtakes_it(reader, writer):
@@ -255,15 +276,18 @@ async def test_late_write_keeps_the_row_of_a_write_that_overtakes_it(reader, wri
         return await apply(command)
 
     writer.engine.apply = overtake
-    assert (await write.finish()).status == 500
+    answer = await write.finish()
+    assert answer.status == 500
     assert await reader.intents() == []
-    assert await reader.get("/bucket/key", **STRANGER) == b"later"
+    assert await reader.get("/bucket/key", **OUTSIDER) == b"later"
 
 
 async def test_upkeep_keeps_the_intent_of_a_write_of_its_own_process(reader):
     write = await stall_write(reader, "put", "publish")
     assert await reader.services.objects.recover() == 0
-    assert (await write.finish()).status == 200
+
+    answer = await write.finish()
+    assert answer.status == 200
 
 
 async def test_write_that_stalled_before_its_publication_is_given_up(reader, writer, monkeypatch):
@@ -276,7 +300,8 @@ async def test_write_that_stalled_before_its_publication_is_given_up(reader, wri
         return result
 
     monkeypatch.setattr(writer.engine, "apply", apply_and_stall)
-    assert (await writer.send("PUT", "/bucket/key", b"new", **SECRET)).status == 503
+    answer = await writer.send("PUT", "/bucket/key", b"new", **SECRET)
+    assert answer.status == 503
     assert await reader.get("/bucket/key") == b"old"
     assert await reader.intents() == []
 
@@ -294,10 +319,13 @@ async def test_get_leaves_a_new_intent_to_its_writer(reader, writer, monkeypatch
         return await intent(bucket, key)
 
     monkeypatch.setattr(reader.engine, "intent", counted)
+
     read = asyncio.create_task(reader.get("/bucket/key"))
     async with asyncio.timeout(60):
         for _ in range(3):
             await checks.acquire()
     assert len(await reader.intents()) == 1
-    assert (await write.finish()).status == 200
+
+    answer = await write.finish()
+    assert answer.status == 200
     assert await read == b"new"

@@ -22,7 +22,7 @@ def storage(copy):
 
 @pytest.fixture
 def rename(storage, monkeypatch):
-    """Its metadata accepts each command."""
+    """A function that renames by copying. The metadata accepts every command."""
     monkeypatch.setattr(folder_renames, "blob_of", lambda _: Blob(name="source", size=1, token="copied"))
     monkeypatch.setattr(folder_renames, "give_up", AsyncMock())
     monkeypatch.setattr(folder_renames, "commit_rename", AsyncMock())

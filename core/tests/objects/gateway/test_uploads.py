@@ -46,7 +46,10 @@ async def put_part(server, upload: str, number: int, body: bytes) -> str:
 
 
 async def complete(server, upload: str, *parts: tuple[int, str], **headers):
-    listed = "".join(f"<Part><PartNumber>{n}</PartNumber><ETag>{etag}</ETag></Part>" for n, etag in parts)
+    """Each part is a pair of number and ETag."""
+    listed = "".join(
+        f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>" for number, etag in parts
+    )
     body = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
     return await server.send("POST", f"/bucket/key?uploadId={upload}", body, **headers)
 
@@ -59,15 +62,19 @@ def etag_of(*parts: bytes) -> str:
 async def test_upload_becomes_one_object_that_remembers_its_parts(server):
     upload = await begin(server, content_type="text/x", x_amz_meta_who="me", x_amz_acl="public-read")
     await put_part(server, upload, 1, b"replaced")
-    etags = [(1, await put_part(server, upload, 1, FIRST)), (3, await put_part(server, upload, 3, LAST))]
+    first_etag = await put_part(server, upload, 1, FIRST)
+    last_etag = await put_part(server, upload, 3, LAST)
+    etags = [(1, first_etag), (3, last_etag)]
     unused = await put_part(server, upload, 4, b"not named")
     assert unused
-    done = await complete(server, upload, *etags)
-    assert done.text("ETag") == f"&quot;{etag_of(FIRST, LAST)}&quot;"
-    held = server.upstream.objects["bucket/key"]
-    assert held.data == FIRST + LAST
-    assert held.headers["content-type"] == "text/x"
-    assert held.metadata == {"who": "me"}
+
+    completion = await complete(server, upload, *etags)
+    assert completion.text("ETag") == f"&quot;{etag_of(FIRST, LAST)}&quot;"
+    stored = server.upstream.objects["bucket/key"]
+    assert stored.data == FIRST + LAST
+    assert stored.headers["content-type"] == "text/x"
+    assert stored.metadata == {"who": "me"}
+
     answer = await server.send("GET", "/bucket/key")
     assert answer.body == FIRST + LAST
     assert answer.headers["etag"] == f'"{etag_of(FIRST, LAST)}"'
@@ -79,21 +86,26 @@ async def test_upload_becomes_one_object_that_remembers_its_parts(server):
     attributes = await server.send("GET", "/bucket/key?attributes", x_amz_object_attributes="ObjectParts")
     assert attributes.text("PartsCount") == "2"
     assert (await server.row("key")).properties.acl is not None
+
     again = await complete(server, upload, *etags)
     assert again.status == 200
-    assert again.body == done.body
+    assert again.body == completion.body
+
     await remove_garbage(server.services)
     assert server.upstream.traces() == ["bucket/key"]
     assert list(await server.engine.garbage(10)) == []
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     await remove_garbage(server.services)
     assert server.upstream.traces() == []
 
 
 async def test_empty_part_is_an_empty_object(server):
     upload = await begin(server)
-    done = await complete(server, upload, (1, await put_part(server, upload, 1, b"")))
-    assert done.status == 200
+    etag = await put_part(server, upload, 1, b"")
+    completion = await complete(server, upload, (1, etag))
+    assert completion.status == 200
     assert await server.get("/bucket/key") == b""
     assert server.upstream.objects["bucket/key"].data == b""
 
@@ -102,9 +114,12 @@ async def test_condition_of_a_completion_is_decided_before_upstream_is_touched(s
     await server.put("/bucket/key", b"old")
     upload = await begin(server)
     part = (1, await put_part(server, upload, 1, LAST))
-    assert (await complete(server, upload, part, if_none_match="*")).status == 412
+    answer = await complete(server, upload, part, if_none_match="*")
+    assert answer.status == 412
     assert await server.get("/bucket/key") == b"old"
-    assert (await complete(server, upload, part)).status == 200
+
+    answer = await complete(server, upload, part)
+    assert answer.status == 200
     assert await server.get("/bucket/key") == LAST
 
 
@@ -112,11 +127,11 @@ async def test_completion_is_repeated_if_a_part_arrives_during_it(server):
     upload = await begin(server)
     etag = await put_part(server, upload, 1, LAST)
     pause = server.upstream.pause("seal")
-    done = asyncio.create_task(complete(server, upload, (1, etag)))
+    completion = asyncio.create_task(complete(server, upload, (1, etag)))
     await reached(pause)
     await put_part(server, upload, 2, b"another")
     pause.resume()
-    assert (await done).status == 200
+    assert (await completion).status == 200
     assert await server.get("/bucket/key") == LAST
 
 
@@ -125,7 +140,8 @@ async def test_uploads_of_a_deleted_bucket_are_dropped_upstream(server, monkeypa
     monkeypatch.setattr(upload_parts, "MAX_DELETED_UPLOADS", 1)
     for _ in range(3):
         await put_part(server, await begin(server), 1, LAST)
-    assert (await server.send("DELETE", "/bucket")).status == 204
+    answer = await server.send("DELETE", "/bucket")
+    assert answer.status == 204
     assert await expire_uploads(server.services) == 2
     await remove_garbage(server.services)
     assert server.upstream.traces() == []
@@ -145,14 +161,16 @@ async def test_abort_waits_for_a_completion_that_is_being_published(server):
     upload = await begin(server)
     part = (1, await put_part(server, upload, 1, LAST))
     pause = server.upstream.pause("publish")
-    done = asyncio.create_task(complete(server, upload, part))
+    completion = asyncio.create_task(complete(server, upload, part))
     await reached(pause)
+
     abort = asyncio.create_task(server.send("DELETE", f"/bucket/key?uploadId={upload}"))
     for _ in range(200):
         await asyncio.sleep(0)
     assert not abort.done()
+
     pause.resume()
-    assert (await done).status == 200
+    assert (await completion).status == 200
     await abort
     assert await server.get("/bucket/key") == LAST
 
@@ -160,20 +178,22 @@ async def test_abort_waits_for_a_completion_that_is_being_published(server):
 async def test_aborted_upload_leaves_nothing_upstream(server):
     upload = await begin(server)
     await put_part(server, upload, 1, LAST)
-    assert (await server.send("DELETE", f"/bucket/key?uploadId={upload}")).status == 204
-    assert (await server.send("PUT", f"/bucket/key?partNumber=1&uploadId={upload}", b"late")).code == (
-        "NoSuchUpload"
-    )
+    answer = await server.send("DELETE", f"/bucket/key?uploadId={upload}")
+    assert answer.status == 204
+
+    answer = await server.send("PUT", f"/bucket/key?partNumber=1&uploadId={upload}", b"late")
+    assert answer.code == "NoSuchUpload"
     await remove_garbage(server.services)
     assert server.upstream.traces() == []
     assert list(await server.engine.garbage(10)) == []
 
 
-async def test_upload_that_cannot_be_aborted_upstream_now_is_later(server):
+async def test_abort_that_fails_upstream_is_retried(server):
     upload = await begin(server)
     await put_part(server, upload, 1, LAST)
     server.upstream.fail("abort_upload", Unavailable("down"))
-    assert (await server.send("DELETE", f"/bucket/key?uploadId={upload}")).status == 204
+    answer = await server.send("DELETE", f"/bucket/key?uploadId={upload}")
+    assert answer.status == 204
     server.upstream.fail("abort_upload", Unavailable("down"))
     await remove_garbage(server.services)
     assert upload in [garbage.blob for garbage in await server.engine.garbage(10)]
@@ -185,7 +205,8 @@ async def test_upload_that_cannot_be_aborted_upstream_now_is_later(server):
 async def test_uploads_of_a_deleted_bucket_are_aborted_upstream(server):
     upload = await begin(server)
     await put_part(server, upload, 1, LAST)
-    assert (await server.send("DELETE", "/bucket")).status == 204
+    answer = await server.send("DELETE", "/bucket")
+    assert answer.status == 204
     await remove_garbage(server.services)
     assert server.upstream.traces() == []
 
@@ -206,7 +227,8 @@ async def test_upload_into_a_bucket_that_is_gone_is_not_left_upstream(server):
     pause = server.upstream.pause("begin_upload answered")
     begun = asyncio.create_task(server.send("POST", "/bucket/key?uploads"))
     await reached(pause)
-    assert (await server.send("DELETE", "/bucket")).status == 204
+    answer = await server.send("DELETE", "/bucket")
+    assert answer.status == 204
     pause.resume()
     assert (await begun).code == "NoSuchBucket"
     assert server.upstream.traces() == []
@@ -214,17 +236,18 @@ async def test_upload_into_a_bucket_that_is_gone_is_not_left_upstream(server):
 
 async def test_concurrent_parts_with_one_number_can_be_completed(server):
     upload = await begin(server)
-    bodies = [b"%d" % n for n in range(10)]
+    bodies = [b"%d" % number for number in range(10)]
     await asyncio.gather(*(put_part(server, upload, 1, body) for body in bodies))
     listed = await server.send("GET", f"/bucket/key?uploadId={upload}")
     etag = listed.text("ETag").replace("&quot;", "")
-    assert (await complete(server, upload, (1, etag))).status == 200
+    answer = await complete(server, upload, (1, etag))
+    assert answer.status == 200
     assert hashlib.md5(await server.get("/bucket/key")).hexdigest() == etag
     await remove_garbage(server.services)
     assert server.upstream.traces() == ["bucket/key"]
 
 
-class OneOfANumber(dict[str, bytes]):
+class LastPartWins(dict[str, bytes]):
     """The last part that was sent with a number is valid, as on AWS."""
 
     def __setitem__(self, name: str, data: bytes) -> None:
@@ -235,23 +258,24 @@ class OneOfANumber(dict[str, bytes]):
 
 async def test_part_that_upstream_keeps_is_the_one_of_the_row(server, monkeypatch):
     upload = await begin(server)
-    server.upstream.parts = OneOfANumber()
-    for found in server.upstream.uploads.values():
-        found.parts = OneOfANumber()
+    server.upstream.parts = LastPartWins()
+    for upstream_upload in server.upstream.uploads.values():
+        upstream_upload.parts = LastPartWins()
     apply = server.engine.apply
     commits = iter(range(10))
 
-    async def in_another_order(command):
+    async def commit_in_reverse_order(command):
         if type(command).__name__ == "CommitPart":
             for _ in range(50 * (10 - next(commits))):
                 await asyncio.sleep(0)
         return await apply(command)
 
-    monkeypatch.setattr(server.engine, "apply", in_another_order)
-    await asyncio.gather(*(put_part(server, upload, 1, b"%d" % n) for n in range(10)))
+    monkeypatch.setattr(server.engine, "apply", commit_in_reverse_order)
+    await asyncio.gather(*(put_part(server, upload, 1, b"%d" % number) for number in range(10)))
     listed = await server.send("GET", f"/bucket/key?uploadId={upload}")
     etag = listed.text("ETag").replace("&quot;", "")
-    assert (await complete(server, upload, (1, etag))).status == 200
+    answer = await complete(server, upload, (1, etag))
+    assert answer.status == 200
     assert hashlib.md5(await server.get("/bucket/key")).hexdigest() == etag
 
 
@@ -259,8 +283,11 @@ async def test_part_with_a_wrong_digest_changes_nothing(server):
     upload = await begin(server)
     etag = await put_part(server, upload, 1, LAST)
     path = f"/bucket/key?partNumber=1&uploadId={upload}"
-    assert (await server.send("PUT", path, b"x", content_md5="AAAAAAAAAAAAAAAAAAAAAA==")).code == "BadDigest"
-    assert (await complete(server, upload, (1, etag))).status == 200
+    answer = await server.send("PUT", path, b"x", content_md5="AAAAAAAAAAAAAAAAAAAAAA==")
+    assert answer.code == "BadDigest"
+
+    answer = await complete(server, upload, (1, etag))
+    assert answer.status == 200
     assert await server.get("/bucket/key") == LAST
 
 
@@ -268,9 +295,10 @@ async def test_completion_with_part_missing_upstream_is_invalid_part(server, ups
     upload = await begin(server)
     etag = await put_part(server, upload, 1, LAST)
     upstream.parts.clear()
-    for found in upstream.uploads.values():
-        found.parts.clear()
-    assert (await complete(server, upload, (1, etag))).code == "InvalidPart"
+    for upstream_upload in upstream.uploads.values():
+        upstream_upload.parts.clear()
+    answer = await complete(server, upload, (1, etag))
+    assert answer.code == "InvalidPart"
     assert await server.intents() == []
 
 
@@ -280,22 +308,27 @@ async def test_part_that_another_worker_has_replaced_upstream_is_invalid_until_i
     """Two clients send part 1. The cloud has the part that arrived last, and the row the last commit."""
     other = await launch()
     upload = await begin(server)
-    kept = OneOfANumber()
+    kept = LastPartWins()
     upstream.parts = kept
-    for found in upstream.uploads.values():
-        found.parts = kept
+    for upstream_upload in upstream.uploads.values():
+        upstream_upload.parts = kept
+
     pause = upstream.pause("publish answered")
     first = asyncio.create_task(put_part(server, upload, 1, b"first"))
     await reached(pause)
-    assert await put_part(other, upload, 1, b"second")
+    second_etag = await put_part(other, upload, 1, b"second")
+    assert second_etag
     pause.resume()
     etag = await first
+
     refused = await complete(server, upload, (1, etag))
     assert refused.status == 400
     assert refused.code == "InvalidPart"
     assert await server.intents() == []
+
     again = await put_part(server, upload, 1, b"first")
-    assert (await complete(server, upload, (1, again))).status == 200
+    answer = await complete(server, upload, (1, again))
+    assert answer.status == 200
     assert await server.get("/bucket/key") == b"first"
 
 
@@ -329,10 +362,11 @@ async def test_copy_is_an_object_of_its_own(server):
     put = await server.put("/bucket/source", FIRST, content_type="text/x", x_amz_meta_who="me")
     copied = await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/source")
     assert copied.text("ETag") == put.headers["etag"].replace('"', "&quot;")
-    held = server.upstream.objects["bucket/copy"]
-    assert held.data == FIRST
-    assert held.headers["content-type"] == "text/x"
-    assert held.metadata == {"who": "me"}
+    stored = server.upstream.objects["bucket/copy"]
+    assert stored.data == FIRST
+    assert stored.headers["content-type"] == "text/x"
+    assert stored.metadata == {"who": "me"}
+
     await server.send("DELETE", "/bucket/source")
     await remove_garbage(server.services)
     assert await server.get("/bucket/copy") == FIRST
@@ -351,6 +385,7 @@ async def test_copy_onto_itself_replaces_the_metadata(server, body):
     )
     assert copied.status == 200
     assert server.upstream.objects["bucket/key"].metadata == {"who": "new"}
+
     answer = await server.send("GET", "/bucket/key")
     assert answer.body == body
     assert answer.headers["x-amz-meta-who"] == "new"
@@ -358,7 +393,8 @@ async def test_copy_onto_itself_replaces_the_metadata(server, body):
 
 async def test_copy_of_a_multipart_object_has_the_md5_of_its_bytes(server):
     upload = await begin(server)
-    await complete(server, upload, (1, await put_part(server, upload, 1, LAST)))
+    etag = await put_part(server, upload, 1, LAST)
+    await complete(server, upload, (1, etag))
     await server.send("PUT", "/bucket/copy", x_amz_copy_source="/bucket/key")
     answer = await server.send("GET", "/bucket/copy")
     assert answer.body == LAST
@@ -395,10 +431,12 @@ async def test_part_is_copied_from_a_span(server):
     copied = await server.send("PUT", path, x_amz_copy_source_range="bytes=2-5", **source)
     etag = copied.text("ETag").replace("&quot;", "")
     assert etag == hashlib.md5(b"2345").hexdigest()
+
     server.upstream.put("bucket", "source", b"changed")
-    second = await server.send("PUT", path.replace("=1", "=2"), **source)
-    etags = [(1, etag), (2, second.text("ETag").replace("&quot;", ""))]
-    assert (await complete(server, upload, etags[0])).status == 200
+    await server.send("PUT", f"/bucket/key?partNumber=2&uploadId={upload}", **source)
+
+    answer = await complete(server, upload, (1, etag))
+    assert answer.status == 200
     assert await server.get("/bucket/key") == b"2345"
     await remove_garbage(server.services)
     assert sorted(server.upstream.traces()) == ["bucket/key", "bucket/source"]

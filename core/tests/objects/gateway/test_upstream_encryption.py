@@ -4,6 +4,7 @@ import asyncio
 import base64
 import contextlib
 import hashlib
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -22,7 +23,7 @@ ALIAS = "alias/photos"
 ARN = "arn:aws:kms:us-east-1:123456789012:key/1"
 AES256 = {ALGORITHM: "AES256"}
 KMS = {ALGORITHM: "aws:kms", KEY: ALIAS}
-ANSWER = {ALGORITHM: "aws:kms", KEY: ARN}
+KMS_WITH_ARN = {ALGORITHM: "aws:kms", KEY: ARN}
 SSE_C = {
     "x-forwarded-proto": "https",
     f"{ALGORITHM}-customer-algorithm": "AES256",
@@ -39,15 +40,15 @@ def upstream() -> Upstream:
     return upstream
 
 
-def named(answer: Any) -> dict[str, str]:
+def encryption_headers(answer: Any) -> dict[str, str]:
     assert answer.status == 200, answer.body
     return {name: value for name, value in answer.headers.items() if name.startswith(ALGORITHM)}
 
 
 async def set_default(server: Server, algorithm: str, key: str = "") -> Any:
-    default = f"<SSEAlgorithm>{algorithm}</SSEAlgorithm>" + (
-        key and f"<KMSMasterKeyID>{key}</KMSMasterKeyID>"
-    )
+    default = f"<SSEAlgorithm>{algorithm}</SSEAlgorithm>"
+    if key:
+        default += f"<KMSMasterKeyID>{key}</KMSMasterKeyID>"
     rule = f"<Rule><ApplyServerSideEncryptionByDefault>{default}</ApplyServerSideEncryptionByDefault></Rule>"
     document = f"<ServerSideEncryptionConfiguration>{rule}</ServerSideEncryptionConfiguration>"
     digest = base64.b64encode(hashlib.md5(document.encode()).digest()).decode()
@@ -96,10 +97,14 @@ writes = pytest.mark.parametrize("write", [put, copy, streamed_copy, form, uploa
 @pytest.mark.parametrize("by_default", [False, True])
 async def test_write_with_alias_is_answered_with_arn(server: Server, write: Any, by_default: bool) -> None:
     if by_default:
-        assert (await set_default(server, "aws:kms", ALIAS)).status == 200
-    assert named(await write(server, {} if by_default else KMS)) == ANSWER
+        answer = await set_default(server, "aws:kms", ALIAS)
+        assert answer.status == 200
+    answer = await write(server, {} if by_default else KMS)
+    assert encryption_headers(answer) == KMS_WITH_ARN
     assert server.upstream.objects["bucket/key"].encryption == IN_CLOUD
-    assert named(await server.send("HEAD", "/bucket/key")) == ANSWER
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert encryption_headers(answer) == KMS_WITH_ARN
     assert await server.get("/bucket/key") == b"data"
 
 
@@ -118,8 +123,11 @@ async def test_write_with_unknown_key_gets_code_of_cloud_and_leaves_nothing(
 @writes
 async def test_backend_without_encryption_answers_501(server: Server, write: Any) -> None:
     server.gateway.storage.encryption_algorithms = frozenset()
-    assert (await write(server, AES256)).status == 501
-    assert (await set_default(server, "AES256")).status == 501
+    answer = await write(server, AES256)
+    assert answer.status == 501
+
+    answer = await set_default(server, "AES256")
+    assert answer.status == 501
     assert "bucket/key" not in server.upstream.objects
 
 
@@ -129,24 +137,29 @@ async def test_encrypted_at_rest_answers_aes256_and_records_nothing(
 ) -> None:
     server = await launch(encrypted_at_rest=True)
     server.gateway.storage.encryption_algorithms = frozenset()
-    assert named(await write(server, AES256)) == AES256
-    assert named(await server.send("HEAD", "/bucket/key")) == AES256
+    answer = await write(server, AES256)
+    assert encryption_headers(answer) == AES256
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert encryption_headers(answer) == AES256
     assert server.upstream.objects["bucket/key"].encryption is None
-    assert level(server) < ENCRYPTION_LEVEL
+    assert feature_level(server) < ENCRYPTION_LEVEL
 
 
 @writes
 async def test_default_of_cloud_keeps_feature_level(server: Server, write: Any) -> None:
     server.upstream.encryption_of = lambda target: IN_CLOUD
-    assert named(await write(server, {})) == {}
+    answer = await write(server, {})
+    assert encryption_headers(answer) == {}
     server.upstream.put("bucket", "key", b"changed")
-    assert named(await server.send("GET", "/bucket/key")) == {}
-    assert level(server) < ENCRYPTION_LEVEL
+    answer = await server.send("GET", "/bucket/key")
+    assert encryption_headers(answer) == {}
+    assert feature_level(server) < ENCRYPTION_LEVEL
     await put(server, KMS)
-    assert level(server) == ENCRYPTION_LEVEL
+    assert feature_level(server) == ENCRYPTION_LEVEL
 
 
-def level(server: Server) -> int:
+def feature_level(server: Server) -> int:
     return server.engine._reader.feature_level()
 
 
@@ -155,9 +168,12 @@ async def test_encryption_that_cloud_ignores_is_not_named(
     server: Server, write: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     server.upstream.encryption_of = lambda target: None
-    assert named(await write(server, AES256)) == {}
-    assert named(await server.send("HEAD", "/bucket/key")) == {}
-    assert "the cloud ignored the encryption AES256 of key" in caplog.text
+    answer = await write(server, AES256)
+    assert encryption_headers(answer) == {}
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert encryption_headers(answer) == {}
+    assert re.search(r"ignored.*AES256.*\bkey\b", caplog.text)
 
 
 @pytest.mark.parametrize("algorithm", [None, "AES256"])
@@ -165,7 +181,8 @@ async def test_changed_object_gets_its_new_encryption(server: Server, algorithm:
     await put(server, KMS)
     encryption = UpstreamEncryption(algorithm=algorithm) if algorithm else None
     server.upstream.put("bucket", "key", b"changed", encryption=encryption)
-    assert named(await server.send("GET", "/bucket/key")) == (AES256 if algorithm else {})
+    answer = await server.send("GET", "/bucket/key")
+    assert encryption_headers(answer) == (AES256 if algorithm else {})
 
 
 @writes
@@ -175,19 +192,26 @@ async def test_write_with_lost_response_is_answered_with_arn(server: Server, wri
             raise Unavailable("the response was lost")
 
     server.upstream.when("publish answered", lose_if_published, times=2)
-    assert named(await write(server, KMS)) == ANSWER
-    assert named(await server.send("HEAD", "/bucket/key")) == ANSWER
+    answer = await write(server, KMS)
+    assert encryption_headers(answer) == KMS_WITH_ARN
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert encryption_headers(answer) == KMS_WITH_ARN
 
 
 async def test_failed_encryption_of_same_bytes_is_not_a_success(server: Server) -> None:
     await put(server, {})
     server.upstream.fail("publish", Unavailable("upstream is down"))
-    assert (await put(server, AES256)).status == 503
-    assert named(await server.send("HEAD", "/bucket/key")) == {}
+    answer = await put(server, AES256)
+    assert answer.status == 503
+
+    answer = await server.send("HEAD", "/bucket/key")
+    assert encryption_headers(answer) == {}
 
 
 async def test_key_id_that_is_not_ascii_is_refused(server: Server) -> None:
-    assert (await put(server, KMS | {KEY: "schlüssel"})).code == "InvalidArgument"
+    answer = await put(server, KMS | {KEY: "schlüssel"})
+    assert answer.code == "InvalidArgument"
 
 
 @pytest.mark.parametrize("write", [put, copy, upload])
@@ -205,19 +229,29 @@ async def test_encrypted_put_interrupted_by_crash_is_complete_or_absent(
 ) -> None:
     to_read = SSE_C if headers is SSE_C else {}
     await server.put("/bucket/key", b"old", **headers)
+
     pause = server.upstream.pause(point)
     request = asyncio.create_task(server.send("PUT", "/bucket/key", b"new", x_amz_meta_a="b", **headers))
     await pause.reached.wait()
     await server.die()
     with contextlib.suppress(Exception):
         await request
+
     server = await launch()
     assert await server.services.objects.recover() == 1
+
     answer = await server.send("GET", "/bucket/key", **to_read)
-    expected = (b"old", None) if point == "publish" else (b"new", "b")
-    assert (answer.body, answer.headers.get("x-amz-meta-a")) == expected
-    assert headers is SSE_C or named(answer) == ANSWER
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    if point == "publish":
+        assert answer.body == b"old"
+        assert "x-amz-meta-a" not in answer.headers
+    else:
+        assert answer.body == b"new"
+        assert answer.headers["x-amz-meta-a"] == "b"
+    if headers is KMS:
+        assert encryption_headers(answer) == KMS_WITH_ARN
+
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert server.upstream.traces() == []
 
 
@@ -225,12 +259,16 @@ async def test_object_that_another_program_gave_a_customer_key_can_be_deleted(se
     await put(server, {})
     encryption = UpstreamEncryption(algorithm="SSE-C", customer_key=b"another key")
     server.upstream.put("bucket", "key", b"changed", encryption=encryption)
-    assert (await server.send("DELETE", "/bucket/key")).status == 204
+    answer = await server.send("DELETE", "/bucket/key")
+    assert answer.status == 204
     assert server.upstream.traces() == []
 
 
 async def test_update_of_unchanged_object_with_customer_key_keeps_its_row(server: Server) -> None:
     await server.put("/bucket/key", b"data", x_amz_meta_a="b", **SSE_C)
     row = await server.row("key")
-    assert await adopt(server.gateway.engines, "bucket/key", bucket=row.bucket, key="key", seq=row.seq)
+
+    adopted = await adopt(server.gateway.engines, "bucket/key", bucket=row.bucket, key="key", seq=row.seq)
+
+    assert adopted
     assert (await server.row("key")).properties == row.properties

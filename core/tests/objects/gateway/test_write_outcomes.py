@@ -51,6 +51,7 @@ async def test_intent_is_recorded_only_if_the_cloud_has_its_object(engines, stor
 
     engines.storage.stat = stat
     no_digest = {"fingerprint": ""}
+    # Each case has the encryption of the write, how the cloud's object differs from it, and the outcome.
     for algorithm, differences, is_recorded in [
         (None, {}, True),
         (None, {"headers": {"content-type": "added/by-the-cloud"}}, True),
@@ -72,9 +73,13 @@ async def test_intent_is_recorded_only_if_the_cloud_has_its_object(engines, stor
         await store.apply(
             Reserve, reservation="r", holder="h", fingerprint=arrived.fingerprint, command=command
         )
-        result = await resolve(engines, await store.engine.intent(bucket.id, "key"))
+        intent = await store.engine.intent(bucket.id, "key")
+
+        result = await resolve(engines, intent)
+
         row = await store.object(bucket, "key")
-        assert (result is not None) == (row.properties.acl == NEW.acl) == is_recorded, differences
+        assert (result is not None) == is_recorded, differences
+        assert row.properties.acl == (NEW.acl if is_recorded else OLD.acl), differences
         assert row.token == differences.get("token", arrived.token)
         assert await store.engine.intent(bucket.id, "key") is None
 
@@ -84,6 +89,7 @@ async def test_write_without_its_intent_succeeds_only_if_it_has_a_new_row(engine
     old = await store.engine.apply(write("old"))
     expected = Reserved(blob="bucket/key", token="old", seq=old.seq)
     assert await recorded_result(engines, bucket, command, expected) is None
+
     for other in (
         write("new", etag="other"),
         write("new", OLD),
@@ -92,15 +98,18 @@ async def test_write_without_its_intent_succeeds_only_if_it_has_a_new_row(engine
     ):
         await store.engine.apply(other)
         assert await recorded_result(engines, bucket, command, expected) is None
+
     committed = await store.engine.apply(command)
-    assert (await recorded_result(engines, bucket, command, expected)).seq == committed.seq
+    result = await recorded_result(engines, bucket, command, expected)
+    assert result.seq == committed.seq
     deleted_bucket = replace(bucket, id=bucket.id + 1)
     assert await recorded_result(engines, deleted_bucket, command, expected) is None
 
     deletion = DeleteObject(**store.stamp(), bucket=bucket.id, key="key")
     assert await recorded_result(engines, bucket, deletion, expected) is None
     await store.engine.apply(deletion)
-    assert (await recorded_result(engines, bucket, deletion, expected)).was_there
+    result = await recorded_result(engines, bucket, deletion, expected)
+    assert result.was_there
     assert await recorded_result(engines, bucket, command, expected) is None
 
 
@@ -110,6 +119,7 @@ async def test_late_write_overwrites_no_row_of_another_write(
     command = write(arrived.token)
     expected = Reserved(blob=None, token="", seq=0)
     assert await is_unrecorded(engines, bucket, command, expected)
+
     checksum = Checksum(algorithm="CRC32", value="AAAAAA==", type="FULL_OBJECT")
     of_client = replace(OLD, attributes=Attributes(checksum=checksum))
     for row, is_overwritten in [
@@ -121,6 +131,7 @@ async def test_late_write_overwrites_no_row_of_another_write(
         committed = await store.engine.apply(row)
         assert await is_unrecorded(engines, bucket, command, expected) == is_overwritten
         assert await is_unrecorded(engines, bucket, command, replace(expected, seq=committed.seq))
+
     upstream.put("bucket", "key", b"newer")
     assert not await is_unrecorded(engines, bucket, command, expected)
     upstream.remove("bucket", "key")
@@ -130,11 +141,11 @@ async def test_late_write_overwrites_no_row_of_another_write(
 @pytest.mark.parametrize(
     ("holder", "reservation", "age", "has_ended"),
     [
-        ("this process", "active", LEASE + 1, False),
-        ("this process", "ended", 0, True),
-        ("alive", "any", LEASE, False),
-        ("alive", "any", LEASE + 1, True),
-        ("dead", "any", 0, True),
+        pytest.param("this process", "active", LEASE + 1, False, id="own write in progress"),
+        pytest.param("this process", "ended", 0, True, id="own write that has ended"),
+        pytest.param("alive", "any", LEASE, False, id="other process within its lease"),
+        pytest.param("alive", "any", LEASE + 1, True, id="other process after its lease"),
+        pytest.param("dead", "any", 0, True, id="dead process"),
     ],
 )
 async def test_intent_is_resolved_only_after_its_write_has_ended(holder, reservation, age, has_ended):

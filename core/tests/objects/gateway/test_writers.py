@@ -23,7 +23,7 @@ async def reached(pause: Pause) -> None:
         await pause.reached.wait()
 
 
-async def agree(server) -> None:
+async def assert_consistent(server) -> None:
     row = await server.row("key")
     assert row.token == server.upstream.objects["bucket/key"].token
     assert await server.get("/bucket/key") == server.upstream.objects["bucket/key"].data
@@ -32,41 +32,48 @@ async def agree(server) -> None:
 
 
 async def test_all_writers_of_a_key_succeed_and_one_is_the_last(server):
-    answers = await asyncio.gather(*(server.send("PUT", "/bucket/key", b"%d" % n) for n in range(30)))
+    answers = await asyncio.gather(
+        *(server.send("PUT", "/bucket/key", b"%d" % number) for number in range(30))
+    )
     assert [answer.status for answer in answers] == [200] * 30
-    await agree(server)
+    await assert_consistent(server)
     assert len(server.gateway.keys) == 0
 
 
 async def test_writers_in_two_processes_all_succeed(launch):
     """With two workers, the intent of one makes the other wait."""
     servers = [await launch(), await launch()]
-    answers = await asyncio.gather(*(servers[n % 2].send("PUT", "/bucket/key", b"%d" % n) for n in range(20)))
+    answers = await asyncio.gather(
+        *(servers[number % 2].send("PUT", "/bucket/key", b"%d" % number) for number in range(20))
+    )
     assert [answer.status for answer in answers] == [200] * 20
-    await agree(servers[0])
+    await assert_consistent(servers[0])
 
 
 async def test_one_of_many_concurrent_creators_succeeds(launch):
     servers = [await launch(), await launch()]
     answers = await asyncio.gather(
-        *(servers[n % 2].send("PUT", "/bucket/key", b"%d" % n, if_none_match="*") for n in range(20))
+        *(
+            servers[number % 2].send("PUT", "/bucket/key", b"%d" % number, if_none_match="*")
+            for number in range(20)
+        )
     )
     assert sorted(answer.status for answer in answers) == [200] + [412] * 19
-    await agree(servers[0])
+    await assert_consistent(servers[0])
 
 
 async def test_concurrent_writes_and_deletes_leave_metadata_and_upstream_equal(launch):
     servers = [await launch(), await launch()]
     for _ in range(5):
         requests = []
-        for n, server in enumerate(servers * 5):
-            requests.append(server.send("PUT", "/bucket/key", b"%d" % n))
+        for number, server in enumerate(servers * 5):
+            requests.append(server.send("PUT", "/bucket/key", b"%d" % number))
             requests.append(server.send("DELETE", "/bucket/key"))
         answers = await asyncio.gather(*requests)
         assert {answer.status for answer in answers} == {200, 204}
         row = await servers[0].row("key")
-        held = servers[0].upstream.objects.get("bucket/key")
-        assert (row and row.token) == (held and held.token)
+        stored = servers[0].upstream.objects.get("bucket/key")
+        assert (row and row.token) == (stored and stored.token)
     assert await servers[0].intents() == []
 
 
@@ -81,7 +88,7 @@ async def test_waiting_deletes_of_one_account_do_not_hold_up_that_of_another(ser
         )
 
     async with server.gateway.keys.hold((bucket.id, "one")):
-        waiting = [asyncio.create_task(delete("a", "one", n)) for n in range(1, writes.DELETES + 5)]
+        waiting = [asyncio.create_task(delete("a", "one", number)) for number in range(1, writes.DELETES + 5)]
         await asyncio.create_task(delete("b", "two", 0))
         assert not any(task.done() for task in waiting)
     await asyncio.gather(*waiting)
@@ -104,60 +111,68 @@ def impatient(monkeypatch) -> None:
 
 
 async def test_put_during_a_stalled_write_of_another_process_is_503(launch, impatient):
-    one = await launch()
-    two = await launch()
-    pause = one.upstream.pause("publish")
-    first = asyncio.create_task(one.put("/bucket/key", b"one"))
+    stalled = await launch()
+    other = await launch()
+    pause = stalled.upstream.pause("publish")
+    first = asyncio.create_task(stalled.put("/bucket/key", b"one"))
     await reached(pause)
-    answer = await two.send("PUT", "/bucket/key", b"two")
+
+    answer = await other.send("PUT", "/bucket/key", b"two")
     assert answer.status == 503
     assert answer.code == "SlowDown"
     assert b"request rate" not in answer.body
-    assert (await two.send("GET", "/bucket/key")).status == 404
+
+    answer = await other.send("GET", "/bucket/key")
+    assert answer.status == 404
+
     pause.resume()
     await first
-    await agree(one)
+    await assert_consistent(stalled)
 
 
 async def test_intent_older_than_its_lease_is_resolved_though_its_process_lives(launch, impatient):
     """The late writer gets an error for an unknown result. The object of the other one stays."""
-    one = await launch()
-    two = await launch()
-    await one.put("/bucket/key", b"old")
-    pause = one.upstream.pause("publish")
-    late = asyncio.create_task(one.send("PUT", "/bucket/key", b"late"))
+    stalled = await launch()
+    other = await launch()
+    await stalled.put("/bucket/key", b"old")
+    pause = stalled.upstream.pause("publish")
+    late = asyncio.create_task(stalled.send("PUT", "/bucket/key", b"late"))
     await reached(pause)
-    clock = two.gateway.engines.clock
-    two.gateway.engines.clock = lambda: clock() + LEASE + 1
-    await two.put("/bucket/key", b"two")
+
+    clock = other.gateway.engines.clock
+    other.gateway.engines.clock = lambda: clock() + LEASE + 1
+    await other.put("/bucket/key", b"two")
+
     pause.resume()
     assert (await late).status in (200, 500, 503)
-    two.gateway.engines.clock = clock
-    await agree(two)
+    other.gateway.engines.clock = clock
+    await assert_consistent(other)
 
 
 async def test_intent_of_a_dead_process_is_resolved_at_once(launch):
-    one = await launch()
-    two = await launch()
-    assert one.engine.is_writer
-    pause = two.upstream.pause("publish")
-    request = asyncio.create_task(two.send("PUT", "/bucket/key", b"two"))
+    survivor = await launch()
+    dying = await launch()
+    assert survivor.engine.is_writer
+    pause = dying.upstream.pause("publish")
+    request = asyncio.create_task(dying.send("PUT", "/bucket/key", b"two"))
     await reached(pause)
-    assert len(await one.intents()) == 1
-    for task in list(two.gateway._tasks):
+    assert len(await survivor.intents()) == 1
+
+    for task in list(dying.gateway._tasks):
         task.cancel()
-    await two.stop()
+    await dying.stop()
     await asyncio.gather(request, return_exceptions=True)
-    await one.put("/bucket/key", b"one")
-    assert await one.get("/bucket/key") == b"one"
-    assert await one.intents() == []
+
+    await survivor.put("/bucket/key", b"one")
+    assert await survivor.get("/bucket/key") == b"one"
+    assert await survivor.intents() == []
 
 
 # --- clients that are gone ----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("point", ["publish", "publish answered"])
-async def test_client_that_hangs_up_after_reserve_changes_nothing(server, point):
+async def test_disconnect_after_reserve_does_not_stop_the_write(server, point):
     await server.put("/bucket/key", b"old")
     pause = server.upstream.pause(point)
     _, writer = await server.connect()
@@ -173,10 +188,10 @@ async def test_client_that_hangs_up_after_reserve_changes_nothing(server, point)
 
     await async_wait_for(has_no_intents)
     assert await server.get("/bucket/key") == b"new"
-    await agree(server)
+    await assert_consistent(server)
 
 
-async def test_caller_that_is_cancelled_cancels_nothing(server):
+async def test_delete_completes_although_its_caller_is_cancelled(server):
     """A caller is cancelled if the server stops, or if the client of a copy disconnects."""
     await server.put("/bucket/key", b"old")
     pause = server.upstream.pause("delete")
@@ -184,11 +199,13 @@ async def test_caller_that_is_cancelled_cancels_nothing(server):
     command = DeleteObject(id="d", at=1, bucket=bucket.id, key="key")
     caller = asyncio.create_task(server.gateway.delete(bucket, command))
     await reached(pause)
+
     caller.cancel()
     with pytest.raises(asyncio.CancelledError):
         await caller
     pause.resume()
     await server.gateway.stop()
+
     assert await server.row("key") is None
     assert await server.intents() == []
     assert server.upstream.traces() == []
@@ -204,7 +221,7 @@ async def test_client_that_hangs_up_before_reserve_leaves_nothing(server):
     writer.transport.abort()
     pause.resume()
     await async_wait_for(lambda: server.upstream.traces() == ["bucket/key"])
-    await agree(server)
+    await assert_consistent(server)
 
 
 async def test_stop_waits_for_writes_under_way(server, launch):
@@ -213,10 +230,12 @@ async def test_stop_waits_for_writes_under_way(server, launch):
     writer.write(b"PUT /bucket/key HTTP/1.1\r\nhost: localhost\r\ncontent-length: 3\r\n\r\nnew")
     await reached(pause)
     writer.transport.abort()
+
     stopping = asyncio.create_task(server.stop())
     for _ in range(100):
         await asyncio.sleep(0)
     assert not stopping.done()
+
     pause.resume()
     await stopping
     server = await launch()
@@ -230,14 +249,16 @@ async def test_stop_has_a_timeout(server, launch, monkeypatch, caplog):
     pause = server.upstream.pause("publish answered")
     put = asyncio.create_task(server.send("PUT", "/bucket/key", b"new"))
     await reached(pause)
+
     await server.gateway.stop()
     assert "interrupting" in caplog.text
+
     await asyncio.gather(put, return_exceptions=True)
     await server.stop()
     server = await launch()
     assert await server.services.objects.recover() == 1
     assert await server.get("/bucket/key") == b"new"
-    await agree(server)
+    await assert_consistent(server)
 
 
 # --- the engine ---------------------------------------------------------------------------------------
@@ -254,7 +275,7 @@ async def test_published_write_is_recorded_though_the_command_queue_was_full(ser
 
     monkeypatch.setattr(server.engine, "apply", busy)
     await server.put("/bucket/key", b"body")
-    await agree(server)
+    await assert_consistent(server)
 
 
 # --- locks --------------------------------------------------------------------------------------------
@@ -264,12 +285,12 @@ async def test_key_locks_are_fair_and_removed_after_their_last_user():
     locks = KeyLocks()
     order = []
 
-    async def take(n: int) -> None:
+    async def take(number: int) -> None:
         async with locks.hold("key"):
-            order.append(n)
+            order.append(number)
             await asyncio.sleep(0)
 
-    await asyncio.gather(*(take(n) for n in range(10)))
+    await asyncio.gather(*(take(number) for number in range(10)))
     assert order == list(range(10))
     assert len(locks) == 0
 
