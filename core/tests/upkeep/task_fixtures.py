@@ -124,7 +124,10 @@ def change(tmp_path):
 
     def change(statement, *, is_old=False):
         with closing(sqlite3.connect(tmp_path / "metadata.db", isolation_level=None)) as database:
-            assert not is_old or maintain_checksums(database)
-            assert database.execute(statement).rowcount
+            if is_old:
+                is_maintained = maintain_checksums(database)
+                assert is_maintained
+            changed_rows = database.execute(statement).rowcount
+            assert changed_rows
 
     return change

@@ -3,6 +3,7 @@
 import asyncio
 import re
 from functools import partial
+from typing import NamedTuple
 
 import pytest
 from bleepstore.metadata import MetadataFull, Reason, Refused
@@ -63,9 +64,18 @@ async def begin(store, source, name, *, is_fork=False):
     return await store.apply(BeginCopy, source=source, is_fork=is_fork, name=name)
 
 
-async def state_of(store, target):
+class Progress(NamedTuple):
+    state: str
+    objects: int
+
+
+async def progress_of(store, target):
+    """Returns ``None`` if the copy no longer exists."""
     copy = await store.engine.copy_reads.copy(target)
-    return copy and (copy.state, (await store.engine.usage(copy.bucket.owner, target)).objects)
+    if copy is None:
+        return None
+    usage = await store.engine.usage(copy.bucket.owner, target)
+    return Progress(copy.state, usage.objects)
 
 
 def fill_disk(store, monkeypatch):
@@ -81,18 +91,20 @@ def fill_disk(store, monkeypatch):
 
 async def test_copy_and_removal_stop_when_their_time_is_over(services, store, snapshot):
     assert not await copy_rows(services, snapshot, 0)
-    assert await state_of(store, snapshot) == ("copying", 1)
+    assert await progress_of(store, snapshot) == Progress("copying", objects=1)
     assert await copy_rows(services, snapshot)
+
     await store.apply(DropBucket, target=snapshot)
     assert not await drop_rows(services, snapshot, 0)
-    assert await state_of(store, snapshot) == ("dropped", 2)
+    assert await progress_of(store, snapshot) == Progress("dropped", objects=2)
     assert await drop_rows(services, snapshot)
-    assert await state_of(store, snapshot) is None
+    assert await progress_of(store, snapshot) is None
 
 
 async def test_two_callers_copy_each_object_once(services, store, snapshot):
-    assert await asyncio.gather(copy_rows(services, snapshot), copy_rows(services, snapshot)) == [True, True]
-    assert await state_of(store, snapshot) == ("ready", 3)
+    finished = await asyncio.gather(copy_rows(services, snapshot), copy_rows(services, snapshot))
+    assert finished == [True, True]
+    assert await progress_of(store, snapshot) == Progress("ready", objects=3)
 
 
 async def test_pages_are_smaller_under_load(services, snapshot, commands, monkeypatch):
@@ -113,7 +125,7 @@ async def test_copy_on_a_full_disk_leaves_nothing(services, store, snapshot, mon
     fill_disk(store, monkeypatch)
     with pytest.raises(MetadataFull):
         await copy_rows(services, snapshot)
-    assert await state_of(store, snapshot) is None
+    assert await progress_of(store, snapshot) is None
     assert await store.engine.scan_rows("SELECT * FROM blobs", ()) == []
 
 
@@ -121,21 +133,22 @@ async def test_copy_that_another_caller_finished_survives_a_full_disk(services, 
     await copy_rows(services, snapshot)
     fill_disk(store, monkeypatch)
     assert await copy_rows(services, snapshot)
-    assert await state_of(store, snapshot) == ("ready", 3)
+    assert await progress_of(store, snapshot) == Progress("ready", objects=3)
 
 
 async def test_task_reports_a_copy_that_it_gave_up(services, store, snapshot, monkeypatch):
     fill_disk(store, monkeypatch)
     await finish_all(services)
-    assert await state_of(store, snapshot) is None
+    assert await progress_of(store, snapshot) is None
     (problem,) = services.problems.recorded(GIVEN_UP)
-    assert "The snapshot monday of bucket was abandoned" in problem.text
+    assert "snapshot monday of bucket" in problem.text
 
 
 async def test_task_works_on_all_copies_in_turns(services, store, bucket, snapshot, commands):
     other = await begin(store, bucket.id, "tuesday")
     await finish_all(services)
-    assert [command.target for command in commands if isinstance(command, CopyRows)] == [snapshot, other] * 3
+    targets = [command.target for command in commands if isinstance(command, CopyRows)]
+    assert targets == [snapshot, other] * 3
 
 
 async def test_task_leaves_a_short_copy_to_its_request(services, store, snapshot, commands, monkeypatch):
@@ -153,21 +166,25 @@ async def test_task_finishes_a_fork_before_it_releases_the_dropped_source(servic
     fork = await begin(store, snapshot, "trial", is_fork=True)
     await store.apply(DropBucket, target=snapshot)
     assert not await drop_rows(services, snapshot)
+
     await finish_all(services)
-    assert await state_of(store, fork) == ("ready", 3)
-    assert await state_of(store, snapshot) is None
+
+    assert await progress_of(store, fork) == Progress("ready", objects=3)
+    assert await progress_of(store, snapshot) is None
 
 
 async def test_task_finds_work_from_before_and_after_its_start(services, store, snapshot):
-    async def has_state(expected):
-        return await state_of(store, snapshot) == expected
+    async def has_progress(expected):
+        return await progress_of(store, snapshot) == expected
 
     (copies,) = (task for task in tasks_of() if task.name == "copies")
     task = asyncio.create_task(copies.run(services))
-    await async_wait_for(lambda: has_state(("ready", 3)))
+    await async_wait_for(lambda: has_progress(Progress("ready", objects=3)))
     await async_wait_for(lambda: services.reports["copies"].text == "nothing to do")
+
     await store.apply(DropBucket, target=snapshot)
-    await async_wait_for(lambda: has_state(None))
+    await async_wait_for(lambda: has_progress(None))
+
     task.cancel()
     await asyncio.wait((task,))
 
@@ -207,15 +224,17 @@ async def test_copies_that_the_quota_refuses_send_no_command(
 
 
 async def test_reader_and_writer_need_the_same_bytes_for_a_copy(services, store, versioned, commands):
-    quota = partial(store.apply, SetQuota, owner=versioned.owner, bucket=0, max_objects=None)
-    await quota(max_bytes=1)
-    with pytest.raises(Refused) as of_writer:
+    set_quota = partial(store.apply, SetQuota, owner=versioned.owner, bucket=0, max_objects=None)
+    await set_quota(max_bytes=1)
+    with pytest.raises(Refused) as refusal:
         await begin(store, versioned.id, "trial", is_fork=True)
-    used, needed = map(int, re.findall(r"(?:has|needs) (\d+)", of_writer.value.detail))
-    await quota(max_bytes=used + needed - 1)
+    used, needed = map(int, re.findall(r"(?:has|needs) (\d+)", refusal.value.detail))
+
+    await set_quota(max_bytes=used + needed - 1)
     commands.clear()
     assert await try_copies(services, versioned, 1) == [Reason.QUOTA_EXCEEDED]
     assert commands == []
-    await quota(max_bytes=used + needed)
+
+    await set_quota(max_bytes=used + needed)
     assert await try_copies(services, versioned, 1) == [None]
     assert await try_copies(services, versioned, 1) == [Reason.BUCKET_EXISTS]

@@ -16,17 +16,21 @@ def test_restore_and_scrub_are_offered_except_in_a_gateway(tmp_path, is_gateway)
         storage=storage, settings=settings, problems=Problems(tmp_path), clock=lambda: 1
     )
     read = SimpleNamespace(services=services, bucket_name="photos", key="cat", query={})
+
     record_failed_read(read, Damaged("the checksum differs"))
+
     (problem,) = services.problems.recorded()
-    assert ("`bleepstore " in problem.remedy) != is_gateway
+    names_a_command = "`bleepstore " in problem.remedy
+    assert names_a_command == (not is_gateway)
 
 
 def test_remedy_for_a_lost_part_is_to_abort_its_upload(tmp_path):
     services = SimpleNamespace(problems=Problems(tmp_path), clock=lambda: 1)
     query = {"part": "", "uploadId": "7"}
-    record_failed_read(
-        SimpleNamespace(services=services, bucket_name="b", key="k", query=query), Damaged("lost")
-    )
+    read = SimpleNamespace(services=services, bucket_name="b", key="k", query=query)
+
+    record_failed_read(read, Damaged("lost"))
+
     (problem,) = services.problems.recorded()
     assert problem.subject == "b/k (upload 7)"
     assert problem.remedy.split()[0] == "Abort"

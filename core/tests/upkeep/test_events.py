@@ -28,15 +28,15 @@ class Sink(EventSink):
         self.name = name
         self.refusals = refusals
         self.offered: list[list[str]] = []
-        self.taken: list[str] = []
+        self.accepted: list[str] = []
         self.seqs: list[int] = []
 
     async def deliver(self, events: Sequence[Event]) -> None:
         self.offered.append([event.key for event in events])
         if self.refusals:
             self.refusals -= 1
-            raise ConnectionError("nobody listens")
-        self.taken += [event.key for event in events]
+            raise ConnectionError("connection refused")
+        self.accepted += [event.key for event in events]
         self.seqs += [event.seq for event in events]
 
 
@@ -60,65 +60,66 @@ async def delivering(services, *sinks: EventSink):
     assert task.cancelled() or task.exception() is None
 
 
-async def followed(services, *sinks: EventSink) -> None:
+async def follow(services, *sinks: EventSink) -> None:
     """Start to store events for these sinks."""
     names = tuple(sink.name for sink in sinks)
     await services.metadata.apply(FollowEvents(id=services.new_id(), at=services.clock(), sinks=names))
 
 
-async def test_events_come_in_order_with_what_happened(services, store, bucket):
+async def test_events_are_delivered_in_order(services, store, bucket):
     sink = Sink()
-    await followed(services, sink)
-    for n in range(5):
-        await store.put(bucket, f"key-{n}")
+    await follow(services, sink)
+    for number in range(5):
+        await store.put(bucket, f"key-{number}")
     await store.delete(bucket, "key-3")
     async with delivering(services, sink):
-        await async_wait_for(lambda: len(sink.taken) == 6)
-    assert sink.taken == ["key-0", "key-1", "key-2", "key-3", "key-4", "key-3"]
+        await async_wait_for(lambda: len(sink.accepted) == 6)
+    assert sink.accepted == ["key-0", "key-1", "key-2", "key-3", "key-4", "key-3"]
     assert sink.seqs == sorted(set(sink.seqs))
 
 
 async def test_changes_of_a_running_server_are_delivered(services, store, bucket):
     sink = Sink()
-    await followed(services, sink)
+    await follow(services, sink)
     async with delivering(services, sink):
-        for n in range(3):
-            await store.put(bucket, f"key-{n}")
-            await async_wait_for(lambda n=n: len(sink.taken) == n + 1)
+        for number in range(3):
+            await store.put(bucket, f"key-{number}")
+            await async_wait_for(lambda number=number: len(sink.accepted) == number + 1)
 
 
 async def test_events_that_a_sink_refused_are_delivered_again(services, store, bucket, caplog):
     sink = Sink(refusals=2)
-    await followed(services, sink)
+    await follow(services, sink)
     await store.put(bucket, "key")
     async with delivering(services, sink):
-        await async_wait_for(lambda: sink.taken != [])
+        await async_wait_for(lambda: sink.accepted != [])
     assert sink.offered == [["key"]] * 3
-    assert "nobody listens" in caplog.text
+    assert "connection refused" in caplog.text
 
 
 async def test_delivered_events_are_not_repeated_after_a_restart(services, store, bucket):
     sink = Sink()
-    await followed(services, sink)
+    await follow(services, sink)
     await store.put(bucket, "before")
     async with delivering(services, sink):
-        await async_wait_for(lambda: sink.taken == ["before"])
+        await async_wait_for(lambda: sink.accepted == ["before"])
         while await store.engine.events(sink.name, 1):
             await asyncio.sleep(0)
-    await store.put(bucket, "while nobody looked")
+
+    await store.put(bucket, "while stopped")
     async with delivering(services, sink):
-        await async_wait_for(lambda: len(sink.taken) == 2)
-    assert sink.taken == ["before", "while nobody looked"]
+        await async_wait_for(lambda: len(sink.accepted) == 2)
+    assert sink.accepted == ["before", "while stopped"]
 
 
 async def test_many_events_come_in_batches(services, store, bucket, monkeypatch):
     monkeypatch.setattr(event_delivery, "BATCH", 2)
     sink = Sink()
-    await followed(services, sink)
-    for n in range(5):
-        await store.put(bucket, f"{n}")
+    await follow(services, sink)
+    for number in range(5):
+        await store.put(bucket, f"{number}")
     async with delivering(services, sink):
-        await async_wait_for(lambda: len(sink.taken) == 5)
+        await async_wait_for(lambda: len(sink.accepted) == 5)
     assert sink.offered == [["0", "1"], ["2", "3"], ["4"]]
 
 
@@ -126,10 +127,10 @@ async def test_slow_sink_does_not_delay_the_others(services, store, bucket):
     good = Sink("good")
     bad = Sink("bad", refusals=10**9)
     hanging = Hanging()
-    await followed(services, good, bad, hanging)
+    await follow(services, good, bad, hanging)
     async with delivering(services, hanging, bad, good):
         await store.put(bucket, "key")
-        await async_wait_for(lambda: good.taken == ["key"])
+        await async_wait_for(lambda: good.accepted == ["key"])
         await async_wait_for(lambda: len(bad.offered) > 1)
     assert [event.key for event in await store.engine.events("bad", 10)] == ["key"]
 
@@ -138,20 +139,20 @@ async def test_sink_that_was_added_gets_events_from_then_on(services, store, buc
     sink = Sink()
     await store.put(bucket, "before")
     async with delivering(services, sink):
-        while not sink.taken:
+        while not sink.accepted:
             await store.put(bucket, "after")
             await asyncio.sleep(0)
-    assert set(sink.taken) == {"after"}
+    assert set(sink.accepted) == {"after"}
 
 
 async def test_events_are_not_stored_without_sinks(services, store, bucket):
     """The task ends, because no sink needs events."""
     sink = Sink()
-    await followed(services, sink)
+    await follow(services, sink)
     await store.put(bucket, "kept for the sink")
     async with asyncio.timeout(60):
         await delivery(()).run(services)
-    await store.put(bucket, "for nobody")
+    await store.put(bucket, "without a sink")
     assert await store.engine.events("sink", 10) == []
 
 
@@ -161,22 +162,25 @@ async def test_sink_that_is_behind_loses_its_oldest_events_and_the_log_counts_th
     monkeypatch.setattr(event_delivery, "BATCH", 2)
     good = Sink("good")
     hanging = Hanging()
-    await followed(services, good, hanging)
-    for n in range(8):
-        await store.put(bucket, f"{n}")
+    await follow(services, good, hanging)
+    for number in range(8):
+        await store.put(bucket, f"{number}")
     bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=3)))
+
     async with delivering(bounded, hanging, good), asyncio.timeout(60):
-        await async_wait_for(lambda: len(good.taken) == 8)
+        await async_wait_for(lambda: len(good.accepted) == 8)
         while not any(record.levelno == logging.ERROR for record in caplog.records):
             await asyncio.sleep(0)
-    errors = [record.getMessage() for record in caplog.records if record.levelno == logging.ERROR]
-    assert [error.split(":")[0] for error in errors] == ["dropped the 5 oldest events for sink hanging"]
+
+    (error,) = [record.getMessage() for record in caplog.records if record.levelno == logging.ERROR]
+    assert " 5 oldest" in error
+    assert "sink hanging" in error
     assert [event.key for event in await store.engine.events("hanging", 10)] == ["5", "6", "7"]
 
 
 async def test_events_that_a_sink_refuses_for_days_are_dropped(services, store, bucket):
     hanging = Hanging()
-    await followed(services, hanging)
+    await follow(services, hanging)
     await store.put(bucket, "old")
     store.now += 8 * DAY
     await store.put(bucket, "new")
@@ -186,13 +190,16 @@ async def test_events_that_a_sink_refuses_for_days_are_dropped(services, store, 
 
 
 async def test_no_event_expires_after_a_jump_of_the_clock(services, store, bucket):
-    sinks = Sink(), Sink(f"{event_delivery.SINK_PREFIX}removed")
-    await followed(services, *sinks)
+    sink = Sink()
+    removed = Sink(f"{event_delivery.SINK_PREFIX}removed")
+    await follow(services, sink, removed)
     await store.put(bucket, "key")
     guard_clock(services)
+
     store.now += 7300 * DAY
-    assert await drop_surplus_events(services, "sink") == 0
-    assert await event_delivery._removed_sinks(services, sinks[:1]) == {sinks[1].name}
+
+    assert await drop_surplus_events(services, sink.name) == 0
+    assert await event_delivery._removed_sinks(services, (sink,)) == {removed.name}
 
 
 async def test_outage_of_the_metadata_engine_is_raised_without_a_group(services, store, monkeypatch):

@@ -4,6 +4,7 @@ import asyncio
 from contextlib import asynccontextmanager
 
 import pytest
+from bleepstore._time_units import DAY
 from bleepstore.app.background import BackgroundRunner
 from bleepstore.events import EventSink
 from bleepstore.metadata import MetadataBusy, MetadataOutage
@@ -35,7 +36,7 @@ class Sink(EventSink):
             raise self.error
 
 
-async def ids(services):
+async def problem_ids(services):
     return [problem.id for problem in await FailingWork.of(services).problems()]
 
 
@@ -62,21 +63,23 @@ async def test_task_that_keeps_failing_is_a_problem_until_it_runs(services, stor
             attempts.put_nowait(ValueError("token=secret"))
         await attempts.join()
 
-    async def is_mended():
-        return not await ids(services)
+    async def is_resolved():
+        return not await problem_ids(services)
 
     async with running(services, BackgroundTask(name="indexer", run=run)):
         await fail(5)
-        assert await ids(services) == []
+        assert await problem_ids(services) == []
+
         store.now += GRACE_PERIOD
         await fail(1)
         (problem,) = await FailingWork.of(services).problems()
         assert problem.id == "task-failing:indexer"
         assert "ValueError" in problem.text
         assert "secret" not in problem.text
+
         monkeypatch.setattr(failing_work, "MAX_HOLD", 0.01)
         await fail(1)
-        await async_wait_for(is_mended)
+        await async_wait_for(is_resolved)
 
 
 @pytest.mark.parametrize("error", [MetadataBusy(), ExceptionGroup("tasks", [MetadataOutage()])])
@@ -91,7 +94,7 @@ async def test_outage_of_a_cluster_is_not_a_problem_of_a_task(services, store, e
     async with running(services, BackgroundTask(name="indexer", run=run)):
         for _ in range(5):
             await attempts.get()
-        assert await ids(services) == []
+        assert await problem_ids(services) == []
 
 
 @pytest.fixture
@@ -103,13 +106,15 @@ async def sink(store, bucket):
 
 async def test_sink_that_keeps_failing_is_a_problem_until_it_accepts(services, store, sink):
     await deliver_events(services, sink)
-    assert await ids(services) == []
+    assert await problem_ids(services) == []
+
     store.now += GRACE_PERIOD
     await deliver_events(services, sink)
-    assert await ids(services) == ["event-sink-failing:index"]
+    assert await problem_ids(services) == ["event-sink-failing:index"]
+
     sink.error = None
     await deliver_events(services, sink)
-    assert await ids(services) == []
+    assert await problem_ids(services) == []
 
 
 async def test_sink_that_hangs_is_a_problem(services, sink, monkeypatch):
@@ -117,11 +122,13 @@ async def test_sink_that_hangs_is_a_problem(services, sink, monkeypatch):
     monkeypatch.setattr(failing_work, "GRACE_PERIOD", 0)
     sink.error = None
     sink.released.clear()
+
     delivering = asyncio.create_task(deliver_events(services, sink))
-    await async_wait_for(lambda: ids(services))
+    await async_wait_for(lambda: problem_ids(services))
+
     sink.released.set()
     assert await delivering == 1
-    assert await ids(services) == []
+    assert await problem_ids(services) == []
 
 
 async def test_waiting_events_of_a_removed_sink_are_a_loss(services, sink):
@@ -130,7 +137,10 @@ async def test_waiting_events_of_a_removed_sink_are_a_loss(services, sink):
 
     async with running(services, delivery(())):
         await async_wait_for(is_removed)
-    assert [(one.id, one.is_loss) for one in services.problems.recorded()] == [("events-dropped:index", True)]
+
+    (problem,) = services.problems.recorded()
+    assert problem.id == "events-dropped:index"
+    assert problem.is_loss
 
 
 @pytest.mark.parametrize(("name", "is_loss"), [("jobs", True), ("other", False)])
@@ -144,9 +154,11 @@ async def test_expired_events_of_a_removed_target_are_a_loss_if_a_rule_named_it(
     rules = f"<Queue>arn:bleepstore:sqs::{name}:webhook</Queue>".encode()
     await store.apply(PutBucketDocument, bucket=bucket.id, name="notification", body=rules)
     await store.put(bucket, "key")
-    store.now += 8 * 24 * 3600 * 1000
+    store.now += 8 * DAY
+
     async with running(services, delivery(())):
         await async_wait_for(is_removed)
+
     assert bool(services.problems.recorded("events-dropped")) == is_loss
 
 
@@ -154,8 +166,10 @@ async def test_many_accounts_share_one_problem(services):
     def problem(subject, text):
         return Problem(kind="test", subject=subject, severity="warning", text=text, remedy="")
 
-    cases = [(f"{account:03}", f"case\n{n}") for account in range(100) for n in range(10)]
+    cases = [(f"{account:03}", f"case\n{number}") for account in range(100) for number in range(10)]
+
     problems = by_account(services, cases, problem)
+
     assert len(problems) == MAX_ACCOUNTS + 1
     assert problems[-1].subject == MORE
     assert problems[0].text == "case 0; case 1; case 2; and 7 more"

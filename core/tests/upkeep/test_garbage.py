@@ -20,6 +20,7 @@ async def test_overwritten_and_deleted_blobs_are_removed_and_others_kept(
     current = await put_blob("overwritten")
     await put_blob("deleted")
     await store.delete(bucket, "deleted")
+
     assert await remove_garbage(services) == 2
     assert set(storage.memory.blobs) == {current}
     assert await store.garbage() == []
@@ -41,15 +42,17 @@ async def test_blob_that_another_process_reads_is_kept(services, store, storage,
     worker = make_engine()
     await worker.start()
     assert not worker.is_writer
+
     with worker.reading():
         await put_blob("key")
         assert await remove_garbage(services) == 0
         assert blob in storage.memory.blobs
+
     await worker.stop()
     assert await remove_garbage(services) == 1
 
 
-async def test_reader_that_came_later_holds_nothing_back(services, put_blob, store):
+async def test_read_that_began_after_the_overwrite_keeps_no_garbage(services, put_blob, store):
     await put_blob("key")
     await put_blob("key")
     with store.engine.reading():
@@ -59,9 +62,11 @@ async def test_reader_that_came_later_holds_nothing_back(services, put_blob, sto
 async def test_shared_blob_is_removed_with_its_last_object(services, store, storage, bucket, put_blob):
     blob = await put_blob("original")
     await store.copy(bucket, "copy", await store.object(bucket, "original"))
+
     await store.delete(bucket, "original")
     await remove_garbage(services)
     assert blob in storage.memory.blobs
+
     await store.delete(bucket, "copy")
     await remove_garbage(services)
     assert blob not in storage.memory.blobs
@@ -70,7 +75,7 @@ async def test_shared_blob_is_removed_with_its_last_object(services, store, stor
 async def test_blob_that_cannot_be_removed_is_retried_and_blocks_no_other(
     services_of, store, bucket, put_blob, caplog
 ):
-    class Stubborn(MemoryBackend):
+    class Refusing(MemoryBackend):
         stuck = ""
 
         async def delete(self, name, *, token=None):
@@ -78,16 +83,19 @@ async def test_blob_that_cannot_be_removed_is_retried_and_blocks_no_other(
                 raise Unavailable("not now")
             await super().delete(name, token=token)
 
-    storage = Stubborn()
+    storage = Refusing()
     services = services_of(storage=storage)
     storage.stuck = await put_blob("one")
     other = await put_blob("two")
     storage.memory.blobs = {storage.stuck: b"", other: b""}
     await store.delete(bucket, "one")
     await store.delete(bucket, "two")
+
     assert await remove_garbage(services) == 1
-    assert set(storage.memory.blobs) == set(await store.garbage()) == {storage.stuck}
+    assert set(storage.memory.blobs) == {storage.stuck}
+    assert await store.garbage() == [storage.stuck]
     assert "not now" in caplog.text
+
     storage.stuck = ""
     assert await remove_garbage(services) == 1
     assert await store.garbage() == []
@@ -103,28 +111,31 @@ async def test_garbage_of_read_only_storage_keeps_its_record(services, store, st
 
 async def test_record_that_cannot_be_deleted_blocks_no_other(services, store, put_blob, monkeypatch):
     blobs = [await put_blob("key") for _ in range(6)]
+    damaged = blobs[2]
     forget = store.engine.forget_garbage
 
     async def forget_if_intact(command, **options):
-        if blobs[2] in command.blobs:
+        if damaged in command.blobs:
             raise MetadataDamaged("garbage")
         await forget(command, **options)
 
     monkeypatch.setattr(store.engine, "forget_garbage", forget_if_intact)
     assert await remove_garbage(services) == 4
-    assert await store.garbage() == [blobs[2]]
+    assert await store.garbage() == [damaged]
 
 
 async def test_large_annotation_of_a_deleted_object_is_purged_by_one_node(services_of, node, store, bucket):
     for key in ("deleted", "kept"):
-        seq = (await store.put(bucket, key)).seq
-        value = Annotation(name="note", size=5000, etag="e", modified=1, blob=key)
+        committed = await store.put(bucket, key)
+        note = Annotation(name="note", size=5000, etag="e", modified=1, blob=key)
         await store.apply(
-            PutAnnotation, bucket=bucket.id, key=key, seq=seq, annotation=value, data=bytes(5000)
+            PutAnnotation, bucket=bucket.id, key=key, seq=committed.seq, annotation=note, data=bytes(5000)
         )
     await store.delete(bucket, "deleted")
-    await remove_garbage(services_of(metadata=node))
+
+    await remove_garbage(services_of(metadata=node))  # this node does not run the tasks of the store
     assert await store.engine.inline_data("deleted")
+
     await remove_garbage(services_of())
     assert await store.engine.inline_data("deleted") is None
     assert await store.engine.inline_data("kept")
@@ -154,23 +165,27 @@ async def test_garbage_is_removed_in_batches_oldest_first(services_of, store, bu
     """Blobs that cannot be removed are skipped, even if they fill whole batches."""
     monkeypatch.setattr(cleanup, "BATCH", 2)
 
-    class Stubborn(MemoryBackend):
+    class Refusing(MemoryBackend):
         def __init__(self):
             super().__init__()
-            self.asked = []
+            self.attempts = []
 
         async def delete(self, name, *, token=None):
-            self.asked.append(name)
-            if len(self.asked) <= 4:
+            self.attempts.append(name)
+            if len(self.attempts) <= 4:
                 raise Unavailable("not now")
 
-    storage = Stubborn()
+    storage = Refusing()
     blobs = [await put_blob(str(number)) for number in range(7)]
+    dropped = []
     for number in (1, 0, 2, 3, 6, 5, 4):
         await store.delete(bucket, str(number))
-    dropped = [blobs[number] for number in (1, 0, 2, 3, 6, 5, 4)]
-    assert await remove_garbage(services_of(storage=storage)) == 3
-    assert storage.asked == dropped
+        dropped.append(blobs[number])
+
+    removed = await remove_garbage(services_of(storage=storage))
+
+    assert removed == 3
+    assert storage.attempts == dropped
     assert await store.garbage() == sorted(dropped[:4])
 
 
@@ -205,8 +220,10 @@ async def test_blobs_that_all_nodes_share_are_removed_by_one(services_of, node, 
     storage = Shared()
     storage.memory.blobs[blob] = b""
     await store.delete(bucket, "key")
+
     assert await remove_garbage(services_of(metadata=node, storage=storage)) == 0
     assert blob in storage.memory.blobs
+
     node.runs_store_tasks = True
     assert await remove_garbage(services_of(metadata=node, storage=storage)) == 1
     assert node.forgotten == [((blob,), True)]

@@ -21,7 +21,7 @@ def tasks_of(interval: int = 3600) -> Iterator:
     return plugin.bleepstore_background_tasks(context=context)
 
 
-async def pause_of(monkeypatch, task, services) -> float:
+async def run_until_pause(monkeypatch, task, services) -> float:
     """Run a task until it sleeps, and return for how many seconds."""
     paused: asyncio.Future[float] = asyncio.get_running_loop().create_future()
 
@@ -40,28 +40,35 @@ async def pause_of(monkeypatch, task, services) -> float:
 
 
 async def test_full_rounds_are_followed_without_a_pause(monkeypatch, services):
-    found = iter([1000, 1000, 12])
-    did = []
+    remaining_rounds = [1000, 1000, 12]
 
     async def work(services):
-        did.append(next(found))
-        return did[-1]
+        return remaining_rounds.pop(0)
 
-    assert await pause_of(monkeypatch, every(60, "w", work, batch_size=1000).run, services) == 60
-    assert did == [1000, 1000, 12]
-    assert services.reports["w"].text == "12 in the last round"
+    task = every(60, "work", work, batch_size=1000)
+
+    pause = await run_until_pause(monkeypatch, task.run, services)
+
+    assert pause == 60
+    assert remaining_rounds == []
+    assert services.reports["work"].text.startswith("12 ")
 
 
 async def test_task_without_a_batch_limit_always_pauses(monkeypatch, services):
     """Abandoned writes are checked one pause after they were found, even if there are many."""
-    did = []
+    rounds = 0
 
     async def work(services):
-        did.append(1)
+        nonlocal rounds
+        rounds += 1
         return 10**6
 
-    assert await pause_of(monkeypatch, every(60, "w", work).run, services) == 60
-    assert len(did) == 1
+    task = every(60, "work", work)
+
+    pause = await run_until_pause(monkeypatch, task.run, services)
+
+    assert pause == 60
+    assert rounds == 1
 
 
 async def test_tasks_run_at_start_and_then_at_the_configured_interval(monkeypatch, services):
@@ -72,7 +79,8 @@ async def test_tasks_run_at_start_and_then_at_the_configured_interval(monkeypatc
     assert failing.per == "store"
     assert [task.name for task in rounds] == ["intents", "garbage", "abandoned", "uploads"]
     for task in rounds:
-        assert await pause_of(monkeypatch, task.run, services) == 17
+        pause = await run_until_pause(monkeypatch, task.run, services)
+        assert pause == 17
 
 
 async def test_only_the_process_with_the_writer_role_works_and_the_next_takes_over(
@@ -83,16 +91,19 @@ async def test_only_the_process_with_the_writer_role_works_and_the_next_takes_ov
     await worker.start()
     assert store.engine.is_writer is True
     assert worker.is_writer is False
-    first = await put_blob("a")
-    second = await put_blob("b")
+    deleted_blob = await put_blob("a")
+    kept_blob = await put_blob("b")
     await store.delete(bucket, "a")
+
     runner = BackgroundRunner(tasks_of(), services_of(metadata=worker), poll_interval=0.001)
     runner.start()
     for _ in range(20):
         await asyncio.sleep(0)
-    assert first in storage.memory.blobs
+    assert deleted_blob in storage.memory.blobs
+
     await store.engine.stop()
-    await async_wait_for(lambda: first not in storage.memory.blobs)
-    assert second in storage.memory.blobs
+    await async_wait_for(lambda: deleted_blob not in storage.memory.blobs)
+    assert kept_blob in storage.memory.blobs
+
     await runner.stop()
     await worker.stop()

@@ -24,11 +24,14 @@ async def test_upload_expires_after_the_days_configured(services, store, storage
     upload = await store.begin(bucket, "key")
     await store.part(upload, 1, blob="part")
     storage.memory.blobs["part"] = b"x"
+
     store.now += 7 * DAY
     assert await expire_uploads(services) == 0
+
     store.now += 1
     assert await expire_uploads(services) == 1
     assert await store.engine.upload(bucket.name, "key", upload.id) == (bucket, None)
+
     assert await remove_garbage(services) == 1
     assert storage.memory.blobs == {}
 
@@ -55,13 +58,17 @@ async def test_upload_is_kept_while_its_rule_is_damaged_or_not_due(services, sto
     upload = await store.begin(bucket, "long")
     await store.begin(bucket, "other")
     due = (upload.created // DAY + 10) * DAY
+
     store.now = due - 1
     with monkeypatch.context() as patch:
         patch.setattr(store.engine, "bucket_document", AsyncMock(side_effect=MetadataDamaged("rules")))
         assert await expire_uploads(services) == 0
+
     store.now = due - 1
     assert await expire_uploads(services) == 1
-    assert list((await store.uploads(bucket)).entries) == [upload]
+    remaining = await store.uploads(bucket)
+    assert list(remaining.entries) == [upload]
+
     store.now = due
     assert await expire_uploads(services) == 1
 
@@ -69,11 +76,16 @@ async def test_upload_is_kept_while_its_rule_is_damaged_or_not_due(services, sto
 async def test_ageing_of_a_bucket_aborts_only_its_own_uploads(services, store, bucket, monkeypatch):
     monkeypatch.setattr(cleanup, "BATCH", 2)
     other = await store.make_bucket("other")
-    for holder in (other, bucket) * 3:
-        await store.begin(holder, "key")
+    for _ in range(3):
+        await store.begin(other, "key")
+        await store.begin(bucket, "key")
     store.now += 8 * DAY
-    assert await cleanup.expire_uploads_now(services, bucket, 0) == {"abort-upload": 3}
-    assert len((await store.uploads(other)).entries) == 3
+
+    actions = await cleanup.expire_uploads_now(services, bucket, 0)
+
+    assert actions == {"abort-upload": 3}
+    remaining = await store.uploads(other)
+    assert len(remaining.entries) == 3
 
 
 async def test_part_that_comes_before_the_abort_saves_the_upload(services, store, bucket, monkeypatch):
@@ -82,12 +94,13 @@ async def test_part_that_comes_before_the_abort_saves_the_upload(services, store
     store.now += 8 * DAY
     expired_uploads = store.engine.expired_uploads
 
-    async def found_late(*arguments):
+    async def find_and_add_a_part(*arguments):
         expired = await expired_uploads(*arguments)
         await store.part(upload, 1)
         return expired
 
-    monkeypatch.setattr(store.engine, "expired_uploads", found_late)
+    monkeypatch.setattr(store.engine, "expired_uploads", find_and_add_a_part)
+
     assert await expire_uploads(services) == 1
     assert [part.number for part in await store.engine.parts(upload.segments)] == [1]
     assert (await store.upload(bucket, upload)).id == upload.id
@@ -96,19 +109,21 @@ async def test_part_that_comes_before_the_abort_saves_the_upload(services, store
 async def test_aborted_uploads_are_in_the_log(services, store, bucket, caplog):
     """Each upload has a line if there are few. Completed uploads and those of deleted buckets have none."""
     caplog.set_level("INFO", "bleepstore.upkeep")
-    done = await store.begin(bucket, "done")
-    await store.part(done, 1)
-    await store.complete(bucket, done, (1, 1))
+    completed = await store.begin(bucket, "done")
+    await store.part(completed, 1)
+    await store.complete(bucket, completed, (1, 1))
     upload = await store.begin(bucket, "backup.tar")
-    other = await store.make_bucket("deleted")
+    deleted_bucket = await store.make_bucket("deleted")
     for number in range(150):
-        await store.begin(other, str(number))
-    await store.apply(DeleteBucket, bucket=other.id)
+        await store.begin(deleted_bucket, str(number))
+    await store.apply(DeleteBucket, bucket=deleted_bucket.id)
     store.now += 8 * DAY
+
     assert await expire_uploads(services) == 52
     (message,) = caplog.messages
-    for part in (upload.id, "'backup.tar'", bucket.name, "7 days", "upkeep.upload_expiry_days"):
-        assert part in message
+    for fact in (upload.id, "'backup.tar'", bucket.name, "7 days", "upkeep.upload_expiry_days"):
+        assert fact in message
+
     caplog.clear()
     for number in range(15):
         await store.begin(bucket, str(number))
@@ -123,9 +138,10 @@ async def test_recent_uploads_are_kept(services, store, bucket):
     store.now = old.created + 5 * DAY
     young = await store.begin(bucket, "key")
     store.now = old.created + 8 * DAY
+
     assert await expire_uploads(services) == 1
-    found = await store.engine.list_uploads(bucket.id, prefix="", delimiter="", after=("", ""), limit=10)
-    assert [upload.id for upload in found.entries] == [young.id]
+    remaining = await store.engine.list_uploads(bucket.id, prefix="", delimiter="", after=("", ""), limit=10)
+    assert [upload.id for upload in remaining.entries] == [young.id]
 
 
 async def test_note_about_renumbered_parts_is_deleted_with_its_upload(services, store, bucket):
@@ -134,8 +150,10 @@ async def test_note_about_renumbered_parts_is_deleted_with_its_upload(services, 
     young = await store.begin(bucket, "key")
     for upload in (old, young):
         await note_renumbering(store.engine, bucket.name, upload, **services.stamp())
+
     assert await expire_uploads(services) == 1
-    assert [await is_renumbered(store.engine, upload) for upload in (old, young)] == [False, True]
+    assert not await is_renumbered(store.engine, old)
+    assert await is_renumbered(store.engine, young)
 
 
 async def test_completed_upload_is_forgotten_and_its_object_stays(services, store, storage, bucket):
@@ -143,6 +161,7 @@ async def test_completed_upload_is_forgotten_and_its_object_stays(services, stor
     await store.part(upload, 1, blob="part")
     await store.complete(bucket, upload, (1, 1))
     store.now = upload.created + 8 * DAY
+
     assert await expire_uploads(services) == 1
     assert await store.engine.upload(bucket.name, "key", upload.id) == (bucket, None)
     assert await store.garbage() == []
@@ -157,17 +176,17 @@ async def test_expired_upload_that_has_just_ended_is_no_error(services, store, b
     second = await store.begin(bucket, "key")
     store.now = second.created + 8 * DAY
     apply = store.engine.apply
-    asked = []
+    aborted = []
 
     async def racing(command):
-        asked.append(command.upload)
+        aborted.append(command.upload)
         if command.upload == first.id:
             raise Refused(reason)
         return await apply(command)
 
     monkeypatch.setattr(store.engine, "apply", racing)
     assert await expire_uploads(services) == 2
-    assert asked == [first.id, second.id]
+    assert aborted == [first.id, second.id]
 
 
 async def test_unexpected_failure_of_an_abort_is_raised(services, store, bucket, monkeypatch):
@@ -188,4 +207,7 @@ async def test_uploads_expire_in_batches(services, store, bucket, monkeypatch):
     for _ in range(3):
         upload = await store.begin(bucket, "key")
     store.now = upload.created + 8 * DAY
-    assert [await expire_uploads(services) for _ in range(3)] == [2, 1, 0]
+
+    assert await expire_uploads(services) == 2
+    assert await expire_uploads(services) == 1
+    assert await expire_uploads(services) == 0

@@ -15,7 +15,8 @@ class TwoDisks(MemoryBackend):
         self.deleted = []
 
     async def disks(self):
-        return [DiskStatus(path="/first"), *filter(None, [self.second])]
+        first = DiskStatus(path="/first")
+        return [first, self.second] if self.second else [first]
 
     async def delete(self, name, *, token=None):
         self.deleted.append(name)
@@ -31,12 +32,16 @@ async def test_garbage_is_tried_once_while_a_disk_is_missing_and_removed_later(
     storage = TwoDisks(DiskStatus(path="/second", **{fault: "is not mounted"}))
     services = services_of(storage=storage)
     blobs = [await put_blob("key") for _ in range(3)]
-    assert await remove_garbage(services) == await remove_garbage(services) == 0
+
+    assert await remove_garbage(services) == 0
+    assert await remove_garbage(services) == 0
     await put_blob("key")
     assert await remove_garbage(services) == 0
     assert storage.deleted == blobs
     assert await store.garbage() == sorted(blobs)
-    assert len([line for line in caplog.messages if "/second is not mounted" in line]) == 1
+    log_lines = [line for line in caplog.messages if "/second is not mounted" in line]
+    assert len(log_lines) == 1
+
     storage.second = later
     assert await remove_garbage(services) == 3
     assert await store.garbage() == []

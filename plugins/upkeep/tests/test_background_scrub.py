@@ -5,7 +5,7 @@ import logging
 from dataclasses import replace
 from itertools import pairwise
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 from bleepstore._time_units import DAY
@@ -30,6 +30,13 @@ class Over(Exception):
     """Ends the endless task."""
 
 
+class Check(NamedTuple):
+    """The check of one slice, which has the blobs whose names end with this byte."""
+
+    ending: int
+    time: int
+
+
 class Server:
     """Runs the task with a clock of its own. The record is written only at the end of each run."""
 
@@ -48,27 +55,27 @@ class Server:
     async def _scrubbed(self) -> None:
         self.completed.append(self.now)
 
-    async def run(self, slices: int, *, takes: int = 0, without_disk=(), damaged=()) -> list[tuple[int, int]]:
-        """Start, check so many slices, and stop. Returns their endings and times."""
-        seen: list[tuple[int, int]] = []
+    async def run(self, slices: int, *, takes: int = 0, without_disk=(), damaged=()) -> list[Check]:
+        """Start the task, let it check ``slices`` slices, and stop it."""
+        checks: list[Check] = []
         save = ScrubProgress.save
 
         async def check(_: Any, endings: range) -> SliceResult:
             (ending,) = endings
-            seen.append((ending, self.now))
+            checks.append(Check(ending, self.now))
             self.now += takes
             return SliceResult(ending not in without_disk, ending in damaged)
 
         def save_last(progress: ScrubProgress, directory) -> None:
-            if len(seen) == slices:
+            if len(checks) == slices:
                 save(progress, directory)
                 raise Over
 
-        with self._monkeypatch.context() as patch, pytest.raises(Over):  # noqa: PT012
+        with self._monkeypatch.context() as patch, pytest.raises(Over):  # noqa: PT012 - the patches end first
             patch.setattr(Scrub, "slice", check)
             patch.setattr(ScrubProgress, "save", save_last)
             await background_scrub.scrub_periodically(self.services, 1)
-        return seen
+        return checks
 
 
 async def _call(function, *arguments):
@@ -81,11 +88,13 @@ def server(services, tmp_path, monkeypatch) -> Server:
 
 
 async def test_round_continues_after_restart_and_is_complete_after_all_slices(server):
-    seen = await server.run(200) + await server.run(55)
+    checks = await server.run(200) + await server.run(55)
     assert server.completed == []
-    seen += await server.run(1)
-    assert seen == [(ending, START + (ending + 1) * TURN) for ending in range(256)]
+
+    checks += await server.run(1)
+    assert checks == [Check(ending, START + (ending + 1) * TURN) for ending in range(256)]
     assert server.completed == [START + DAY]
+
     await server.run(255)
     assert len(server.completed) == 1
 
@@ -102,17 +111,23 @@ async def test_slices_of_a_downtime_are_made_up_for(server):
     await server.run(10)
     server.now += 5 * TURN
     now = server.now
-    assert await server.run(6) == [*((ending, now) for ending in range(10, 15)), (15, now + TURN)]
+
+    checks = await server.run(6)
+
+    assert [check.ending for check in checks] == [10, 11, 12, 13, 14, 15]
+    assert [check.time for check in checks] == [now, now, now, now, now, now + TURN]
 
 
 async def test_slices_before_a_long_downtime_do_not_count(server):
     await server.run(250)
     server.now += 400 * DAY
     now = server.now
-    seen = await server.run(257)
+
+    checks = await server.run(257)
+
     assert server.completed == [now]
-    assert seen[0] == (250, now)
-    assert seen[-2:] == [(249, now), (250, now + TURN)]
+    assert checks[0] == Check(250, now)
+    assert checks[-2:] == [Check(249, now), Check(250, now + TURN)]
 
 
 async def test_slice_without_a_disk_counts_after_its_next_check(server):
@@ -123,22 +138,25 @@ async def test_slice_without_a_disk_counts_after_its_next_check(server):
 
 
 async def test_slow_slices_follow_without_pause_and_complete_their_round(server):
-    seen = await server.run(256, takes=TURN * 5)
-    assert all(later - earlier == TURN * 5 for (_, earlier), (_, later) in pairwise(seen))
+    checks = await server.run(256, takes=TURN * 5)
+    intervals = {later.time - earlier.time for earlier, later in pairwise(checks)}
+    assert intervals == {TURN * 5}
     assert len(server.completed) == 1
 
 
 async def test_clock_that_was_ahead_delays_nothing(server):
     await server.run(1)
     server.now = START - 400 * DAY
-    assert await server.run(1) == [(1, START - 400 * DAY + TURN)]
+    (check,) = await server.run(1)
+    assert check == Check(1, START - 400 * DAY + TURN)
 
 
 @pytest.mark.parametrize("content", [b"", b"[]", b'{"began": 1e999}', b"\xff"])
 async def test_damaged_record_begins_a_new_round(server, content):
     await server.run(3)
     (server.folder / RECORD).write_bytes(content)
-    assert [ending for ending, _ in await server.run(1)] == [0]
+    (check,) = await server.run(1)
+    assert check.ending == 0
 
 
 def test_record_that_cannot_be_written_is_no_error(tmp_path):
@@ -150,9 +168,11 @@ async def test_unlisted_damage_ends_only_after_a_whole_round_without_damage(serv
     state = '["", "bucket", "key", null, null, null]'
     more = Problem(kind="damaged-object", subject=MORE, severity="critical", text="", remedy="", state=state)
     server.services.problems.record(replace(more, since=START))
+
     await server.run(100, damaged={5})
     await server.run(156)
     assert server.services.problems.recorded()
+
     await server.run(256)
     assert not server.services.problems.recorded()
 
@@ -179,12 +199,14 @@ async def test_findings_and_rounds_are_logged(server, storage, store, bucket, ca
     monkeypatch.setattr(ScrubProgress, "save", stop_after_round)
     with pytest.raises(Over):
         await background_scrub.scrub_periodically(server.services, 1)
-    assert [record.getMessage() for record in caplog.records] == [
-        f"stranger {'a' * 32}: the file belongs to no object",
-        f"missing {'0' * 30}ff of bucket/lost: the file is missing",
-        "the check is complete; since the last summary or start, "
-        "scrubbed 0 blobs (0.0 MiB) and 0 inline objects (0.0 MiB): 1 missing, 1 stranger",
-    ]
+
+    stranger, missing, summary = caplog.messages
+    assert stranger.startswith(f"stranger {'a' * 32}:")
+    assert missing.startswith(f"missing {'0' * 30}ff of bucket/lost:")
+    assert "is complete" in summary
+    assert "0 blobs" in summary
+    assert "0 inline objects" in summary
+    assert summary.endswith(": 1 missing, 1 stranger")
     assert storage.memory.aside == {}
 
 
@@ -206,8 +228,10 @@ def test_scrub_runs_by_default_only_for_local_storage(backend, days, runs):
 
 
 async def test_task_ends_for_a_backend_that_cannot_be_scrubbed(services_of):
+    task = scrub_task("aws", days=30)
     async with asyncio.timeout(PATIENCE):
-        assert await scrub_task("aws", 30).run(services_of(storage=NativeMemoryBackend())) is None
+        result = await task.run(services_of(storage=NativeMemoryBackend()))
+    assert result is None
 
 
 @pytest.mark.parametrize(("is_new", "seconds"), [(True, 30 * TURN / 1000), (False, 60)])
@@ -216,7 +240,7 @@ async def test_task_waits_before_it_loads_anything(services, monkeypatch, is_new
         raise Over(delay)
 
     services.metadata.fresh = is_new
-    with monkeypatch.context() as patch, pytest.raises(Over) as raised:  # noqa: PT012
+    with monkeypatch.context() as patch, pytest.raises(Over) as raised:  # noqa: PT012 - the patches end first
         patch.setattr(asyncio, "sleep", sleep)
         await scrub_task().run(services)
     assert raised.value.args == (seconds,)

@@ -8,12 +8,15 @@ NOW = 10**12
 
 
 def test_file_is_stable_if_it_is_old_or_has_the_token_of_the_last_round():
+    old = Seen("old", size=1, token="token", changed=NOW - STABLE_AGE)
+    from_the_future = Seen("key", size=1, token="token", changed=NOW + 3600_000)
+
     first = Round()
-    ahead = Seen("key", 1, "token", NOW + 3600_000)
-    assert first.is_stable("b/old", Seen("old", 1, "token", NOW - STABLE_AGE), NOW)
-    assert not first.is_stable("b/key", ahead, NOW)
-    assert Round(first).is_stable("b/key", ahead, NOW)
-    assert not Round(first).is_stable("b/key", ahead._replace(token="other"), NOW)
+    assert first.is_stable("b/old", old, NOW)
+    assert not first.is_stable("b/key", from_the_future, NOW)
+
+    assert Round(first).is_stable("b/key", from_the_future, NOW)
+    assert not Round(first).is_stable("b/key", from_the_future._replace(token="other"), NOW)
 
 
 def test_pause_grows_with_comparing_but_not_with_hashing_or_requests(monkeypatch):
@@ -46,20 +49,22 @@ def test_pages_of_deep_keys_lengthen_the_pause_less_than_pages_of_files(monkeypa
     times = iter([0, 0.25, 1.25, 1.5, 1.5])
     monkeypatch.setattr(scan_round, "process_time", lambda: next(times))
     current = Round()
-    for files, folders in ((5000, 5000), (20, 20 * 510), (10_000, 0)):
-        current.count_page(1, files, folders)
+
+    current.count_page(bucket=1, files=5000, folders=5000)
+    current.count_page(bucket=1, files=20, folders=20 * 510)
+    current.count_page(bucket=1, files=10_000, folders=0)
+
     assert current.pause(was_idle=True) == 10 + 5 + 10
 
 
 def test_row_waits_only_for_a_limited_time_for_a_key_that_is_never_adopted(monkeypatch):
     new_keys = moved_files.NewKeys()
-    results = []
-    for now in (1, 2, 2 + moved_files.MAX_WAIT):
+    for now, is_kept in ((1, True), (2, True), (2 + moved_files.MAX_WAIT, False)):
         monkeypatch.setattr(moved_files, "monotonic", lambda now=now: now)
-        new_keys.note_unlisted("new/name", 1)
-        results.append((new_keys.keeps("old/name", 2, now), new_keys.keeps("old/other", 2, now)))
+        new_keys.note_unlisted("new/name", size=1)
+        assert new_keys.keeps("old/name", size=2, oldest_listing=now) is is_kept
+        assert new_keys.keeps("old/other", size=2, oldest_listing=now) is False
         new_keys.end_round(now)
-    assert results == [(True, False), (True, False), (False, False)]
 
 
 def test_all_rows_wait_if_there_are_too_many_new_keys(monkeypatch):
@@ -67,12 +72,17 @@ def test_all_rows_wait_if_there_are_too_many_new_keys(monkeypatch):
     new_keys = moved_files.NewKeys()
     for size in range(3):
         new_keys.note_unlisted(f"new/{size}", size)
-    assert new_keys.keeps("old/2", 2, 0)
+    assert new_keys.keeps("old/2", size=2, oldest_listing=0)
 
 
 def test_cheap_quick_rounds_save_a_limited_pause_for_expensive_ones():
     rounds = quick_rounds.QuickRounds(None, None, None)
     limit = quick_rounds.MAX_CREDIT
     for _ in range(2):
-        assert {rounds._pause(0) for _ in range(1000)} == {quick_rounds.MIN_PAUSE}
-        assert [rounds._pause(limit + 10) for _ in range(2)] == [10, limit + 10]
+        cheap_pauses = {rounds._pause(0) for _ in range(1000)}
+        pause_with_credit = rounds._pause(limit + 10)
+        pause_without_credit = rounds._pause(limit + 10)
+
+        assert cheap_pauses == {quick_rounds.MIN_PAUSE}
+        assert pause_with_credit == 10
+        assert pause_without_credit == limit + 10

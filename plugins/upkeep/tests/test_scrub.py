@@ -26,7 +26,7 @@ class Disk(MemoryBackend):
 
     def __init__(self) -> None:
         super().__init__()
-        self.rotten: set[str] = set()
+        self.damaged: set[str] = set()
         self.unreadable: set[str] = set()
         self.read: list[str] = []
         self.during: dict[str, Callable[[], Any]] = {}
@@ -35,7 +35,7 @@ class Disk(MemoryBackend):
         self.read.append(blob.name)
         if act := self.during.pop(blob.name, None):
             await act()
-        if blob.name in self.rotten and blob.name in self.memory.blobs:
+        if blob.name in self.damaged and blob.name in self.memory.blobs:
             raise Damaged(f"block 0 of blob {blob.name} is not what was written")
         if blob.name in self.unreadable:
             raise Unavailable("not now")
@@ -72,40 +72,41 @@ async def stage(storage: MemoryBackend, name: str) -> None:
 
 @pytest.fixture
 def scrub(services) -> Callable[..., Any]:
-    """``scrub(...)``: what it finds, by kind and blob."""
+    """Runs a whole scrub with these options, and returns its findings."""
 
     async def scrub(**options: Any) -> list[Finding]:
-        found: list[Finding] = []
-        work = Scrub(services, found.append, **options)
+        findings: list[Finding] = []
+        work = Scrub(services, findings.append, **options)
         await work.run()
-        assert sum(work.totals.findings.values()) == len(found)
+        assert sum(work.totals.findings.values()) == len(findings)
         assert work.progress == 1.0
-        return found
+        return findings
 
     return scrub
 
 
-def told(found: Sequence[Finding]) -> set[tuple[str, str]]:
-    assert len({finding.blob for finding in found}) == len(found)
-    return {(finding.kind.value, finding.blob) for finding in found}
+def kinds_and_blobs(findings: Sequence[Finding]) -> set[tuple[str, str]]:
+    assert len({finding.blob for finding in findings}) == len(findings)
+    return {(finding.kind.value, finding.blob) for finding in findings}
 
 
-def keys(finding: Finding) -> set[tuple[str, str]]:
+def holder_keys(finding: Finding) -> set[tuple[str, str]]:
     return {(holder.bucket, holder.key) for holder in finding.holders}
 
 
-# --- what is found ------------------------------------------------------------------------------------------
+# --- findings -----------------------------------------------------------------------------------------------
 
 
 async def test_damage_of_an_older_version_is_found_and_named(scrub, storage, store, bucket, put):
-    document = {"bucket": bucket.id, "name": "versioning", "body": b"Enabled"}
-    await store.apply(PutBucketDocument, **document)
+    await store.apply(PutBucketDocument, bucket=bucket.id, name="versioning", body=b"Enabled")
     old = await put("k")
     version = (await store.object(bucket, "k")).version
     await put("k")
     await store.delete(bucket, "k")
-    storage.rotten.add(old)
+    storage.damaged.add(old)
+
     (finding,) = await scrub()
+
     assert f"{old} of bucket/k (version {version})" in describe(finding)
 
 
@@ -113,12 +114,13 @@ async def test_scrub_of_undamaged_store_is_clean_and_reads_once(scrub, storage, 
     """This holds for any number of rows per blob. Garbage and writes in progress are not reported."""
     blob = await put("k", 3)
     other = await put("other", 200)
-    for n in range(5):
-        await store.copy(bucket, f"copy{n}", await store.object(bucket, "k"))
+    for number in range(5):
+        await store.copy(bucket, f"copy{number}", await store.object(bucket, "k"))
     await put("gone")
     await store.delete(bucket, "gone")
     await store.put(bucket, "inline", data=b"small")
     await stage(storage, "f" * 32)
+
     assert await scrub() == []
     assert sorted(storage.read) == sorted([blob, other])
 
@@ -128,11 +130,17 @@ async def test_scrub_of_undamaged_store_is_clean_and_reads_once(scrub, storage, 
 )
 async def test_blob_of_many_rows_is_opened_once(scrub, storage, store, bucket, put, monkeypatch, options):
     blob = await put("k")
+    for number in range(5):
+        await store.copy(bucket, f"copy{number}", await store.object(bucket, "k"))
     opened = []
     open_blob = storage.open
-    for n in range(5):
-        await store.copy(bucket, f"copy{n}", await store.object(bucket, "k"))
-    monkeypatch.setattr(storage, "open", lambda *values: opened.append(values[0].name) or open_blob(*values))
+
+    def record_open(requested: Blob, *span: int) -> Any:
+        opened.append(requested.name)
+        return open_blob(requested, *span)
+
+    monkeypatch.setattr(storage, "open", record_open)
+
     assert await scrub(**options) == []
     assert opened == [blob]
 
@@ -144,7 +152,7 @@ async def test_damaged_blob_is_reported_once_if_its_rows_span_batches(
     await storage.delete(await put("k"))
     await store.copy(bucket, "copy", await store.object(bucket, "k"))
     (finding,) = await scrub(at_once=1)
-    assert keys(finding) == {("bucket", "k"), ("bucket", "copy")}
+    assert holder_keys(finding) == {("bucket", "k"), ("bucket", "copy")}
 
 
 async def test_damaged_blob_is_reported_with_all_its_objects(scrub, storage, store, bucket, put):
@@ -155,26 +163,30 @@ async def test_damaged_blob_is_reported_with_all_its_objects(scrub, storage, sto
     await store.copy(other, "copy", source)
     upload = await store.begin(bucket, "m")
     await store.copy_part(upload, 1, source, 0, 5)
-    storage.rotten.add(blob)
-    (found,) = await scrub()
-    assert found.kind == Kind.DAMAGED
-    assert found.blob == blob
-    assert found.moved is None
-    assert keys(found) == {("bucket", "k"), ("other", "copy"), ("bucket", "m")}
-    assert "block 0" in found.detail
+    storage.damaged.add(blob)
+
+    (finding,) = await scrub()
+
+    assert finding.kind == Kind.DAMAGED
+    assert finding.blob == blob
+    assert finding.moved is None
+    assert holder_keys(finding) == {("bucket", "k"), ("other", "copy"), ("bucket", "m")}
+    assert "block 0" in finding.detail
     assert blob in storage.memory.blobs
 
 
 async def test_missing_and_unreadable_blobs_are_distinguished(scrub, storage, put):
     missing = await put("missing", 1)
     unreadable = await put("unreadable", 2)
-    _ = await put("whole", 3)
+    await put("whole", 3)
     del storage.memory.blobs[missing]
     storage.unreadable.add(unreadable)
-    found = await scrub(quarantine=True, trash=True)
-    assert told(found) == {("missing", missing), ("unreadable", unreadable)}
-    held = {finding.blob: keys(finding) for finding in found}
-    assert held == {missing: {("bucket", "missing")}, unreadable: {("bucket", "unreadable")}}
+
+    findings = await scrub(quarantine=True, trash=True)
+
+    assert kinds_and_blobs(findings) == {("missing", missing), ("unreadable", unreadable)}
+    holders = {finding.blob: holder_keys(finding) for finding in findings}
+    assert holders == {missing: {("bucket", "missing")}, unreadable: {("bucket", "unreadable")}}
     assert storage.memory.aside == {}
 
 
@@ -187,11 +199,13 @@ async def test_damaged_and_missing_inline_bytes_are_found(scrub, store, bucket, 
     database.execute("DELETE FROM inline WHERE blob = 'inline-absent'")
     database.commit()
     database.close()
-    found = await scrub()
-    assert told(found) == {("damaged", "inline-flipped"), ("damaged", "inline-absent")}
-    assert {frozenset(keys(one)) for one in found} == {
-        frozenset({("bucket", "flipped"), ("bucket", "copy")}),
-        frozenset({("bucket", "absent")}),
+
+    findings = await scrub()
+
+    assert kinds_and_blobs(findings) == {("damaged", "inline-flipped"), ("damaged", "inline-absent")}
+    assert {finding.blob: holder_keys(finding) for finding in findings} == {
+        "inline-flipped": {("bucket", "flipped"), ("bucket", "copy")},
+        "inline-absent": {("bucket", "absent")},
     }
 
 
@@ -200,32 +214,41 @@ async def test_blobs_without_a_row_or_a_writer_are_strangers(scrub, storage, put
     for name in ("a" * 32, "b" * 32):
         storage.memory.blobs[name] = b"x"
     await stage(storage, "c" * 32)
-    assert told(await scrub()) == {("stranger", "a" * 32), ("stranger", "b" * 32)}
+
+    findings = await scrub()
+
+    assert kinds_and_blobs(findings) == {("stranger", "a" * 32), ("stranger", "b" * 32)}
     assert {"a" * 32, "b" * 32, kept} <= set(storage.memory.blobs)
 
 
-# --- what is done about it ----------------------------------------------------------------------------------
+# --- quarantine and trash -----------------------------------------------------------------------------------
 
 
 async def test_damage_goes_to_quarantine_and_strangers_to_trash_when_asked(scrub, storage, put):
     """Nothing is deleted. A second scrub reports the blob as missing, and the stranger no longer."""
     blob = await put("k")
     stranger = "a" * 32
-    storage.rotten.add(blob)
+    storage.damaged.add(blob)
     storage.memory.blobs[stranger] = b"x"
-    found = {finding.blob: finding.moved for finding in await scrub(quarantine=True, trash=True)}
-    assert found == {blob: f"quarantine/{blob}", stranger: f"trash/{stranger}"}
-    assert set(storage.memory.aside) == set(found.values())
-    assert told(await scrub(quarantine=True, trash=True)) == {("missing", blob)}
+
+    findings = await scrub(quarantine=True, trash=True)
+    moved = {finding.blob: finding.moved for finding in findings}
+    assert moved == {blob: f"quarantine/{blob}", stranger: f"trash/{stranger}"}
+    assert set(storage.memory.aside) == {f"quarantine/{blob}", f"trash/{stranger}"}
+
+    findings = await scrub(quarantine=True, trash=True)
+    assert kinds_and_blobs(findings) == {("missing", blob)}
 
 
 @pytest.mark.parametrize("options", [{"trash": True}, {"quarantine": True}])
 async def test_quarantine_and_trash_are_separate_options(scrub, storage, put, options):
     blob = await put("k")
     stranger = "a" * 32
-    storage.rotten.add(blob)
+    storage.damaged.add(blob)
     storage.memory.blobs[stranger] = b"x"
+
     await scrub(**options)
+
     assert (stranger in storage.memory.blobs) is ("trash" not in options)
     assert (blob in storage.memory.blobs) is ("quarantine" not in options)
 
@@ -234,24 +257,29 @@ async def test_restored_stranger_is_complete(scrub, storage, store, bucket):
     """Rows may be restored from a backup, and then need the files."""
     await stage(storage, "a" * 32)
     storage.memory.writing.clear()
-    (found,) = await scrub(trash=True)
+    (finding,) = await scrub(trash=True)
+
     await store.put(bucket, "k", blob="a" * 32)
-    assert told(await scrub()) == {("missing", "a" * 32)}
-    storage.memory.blobs["a" * 32] = storage.memory.aside.pop(found.moved)
+    assert kinds_and_blobs(await scrub()) == {("missing", "a" * 32)}
+
+    storage.memory.blobs["a" * 32] = storage.memory.aside.pop(finding.moved)
     assert await scrub() == []
 
 
-async def test_quick_look_reads_no_bytes(scrub, storage, put):
-    rotten = await put("rotten")
+async def test_quick_scrub_reads_no_bytes(scrub, storage, put):
+    damaged = await put("damaged")
     missing = await put("missing")
-    storage.rotten.add(rotten)
+    storage.damaged.add(damaged)
     del storage.memory.blobs[missing]
     storage.memory.blobs["a" * 32] = b"x"
-    assert told(await scrub(read=False)) == {("missing", missing), ("stranger", "a" * 32)}
+
+    findings = await scrub(read=False)
+
+    assert kinds_and_blobs(findings) == {("missing", missing), ("stranger", "a" * 32)}
     assert storage.read == []
 
 
-# --- beside a living server ---------------------------------------------------------------------------------
+# --- during other requests ----------------------------------------------------------------------------------
 
 
 async def test_blob_deleted_during_the_scrub_is_not_missing(scrub, services, storage, store, bucket, put):
@@ -270,23 +298,23 @@ async def test_blob_deleted_during_the_scrub_is_not_missing(scrub, services, sto
 
 async def test_damaged_blob_deleted_during_the_scrub_is_not_reported(scrub, storage, store, bucket, put):
     blob = await put("k")
-    storage.rotten.add(blob)
+    storage.damaged.add(blob)
     storage.during = {blob: lambda: store.delete(bucket, "k")}
     assert await scrub() == []
 
 
 async def test_damage_that_a_second_read_does_not_confirm_is_not_reported(scrub, storage, put):
     blob = await put("k")
-    storage.rotten.add(blob)
-    look = storage.verify
+    storage.damaged.add(blob)
+    verify = storage.verify
 
-    async def once(blob: Blob) -> None:
+    async def repair_after_read(blob: Blob) -> None:
         try:
-            await look(blob)
+            await verify(blob)
         finally:
-            storage.rotten.clear()
+            storage.damaged.clear()
 
-    storage.verify = once
+    storage.verify = repair_after_read
     assert await scrub(quarantine=True) == []
     assert storage.read == [blob, blob]
 
@@ -294,22 +322,22 @@ async def test_damage_that_a_second_read_does_not_confirm_is_not_reported(scrub,
 async def test_blob_is_not_removed_during_the_second_check(scrub, services, storage, store, bucket, put):
     """No garbage is removed between the check of the rows and the check of the backend."""
     blob = await put("k")
-    storage.rotten.add(blob)
-    looks = 0
-    look = storage.verify
+    storage.damaged.add(blob)
+    reads = 0
+    verify = storage.verify
 
-    async def second(found: Blob) -> None:
-        nonlocal looks
-        looks += 1
-        if looks == 2:
-            storage.rotten.clear()
+    async def delete_at_second_read(checked: Blob) -> None:
+        nonlocal reads
+        reads += 1
+        if reads == 2:
+            storage.damaged.clear()
             await store.delete(bucket, "k")
             assert await remove_garbage(services) == 0
-        await look(found)
+        await verify(checked)
 
-    storage.verify = second
+    storage.verify = delete_at_second_read
     assert await scrub() == []
-    assert looks == 2
+    assert reads == 2
 
 
 @pytest.mark.parametrize("end", ["commit", "discard", "keep"])
@@ -320,17 +348,17 @@ async def test_write_that_ends_while_scrub_looks_is_no_stranger(scrub, storage, 
     staged = await storage.stage(name)
     await staged.write(b"0123456789")
     await staged.publish()
-    asked = storage.in_flight
+    in_flight = storage.in_flight
 
-    async def and_then_it_ends() -> Any:
+    async def end_the_write_first() -> Any:
         if end == "commit":
             await store.put(bucket, "late", blob=name)
             await staged.settle()
         elif end == "discard":
             await staged.discard()
-        return await asked()
+        return await in_flight()
 
-    storage.in_flight = and_then_it_ends
+    storage.in_flight = end_the_write_first
     assert await scrub(trash=True) == []
     assert (name in storage.memory.blobs) is (end != "discard")
 
@@ -369,24 +397,27 @@ async def test_scrub_by_slices_finds_the_same_as_a_whole_scrub(
     scrub, services, storage, put, store, bucket, monkeypatch
 ):
     """Small batches do not change the result."""
-    blobs = [await put(f"k{n}", ending=n * 8) for n in range(32)]
-    storage.rotten.update(blobs[::3])
+    blobs = [await put(f"k{number}", ending=number * 8) for number in range(32)]
+    storage.damaged.update(blobs[::3])
     for name in blobs[1::3]:
         del storage.memory.blobs[name]
     strangers = [f"{'a' * 30}{ending:02x}" for ending in range(0, 256, 50)]
     storage.memory.blobs.update(dict.fromkeys(strangers, b"x"))
     expected = {("damaged", blob) for blob in blobs[::3]} | {("missing", blob) for blob in blobs[1::3]}
     expected |= {("stranger", name) for name in strangers}
-    assert told(await scrub()) == expected
-    found: list[Finding] = []
-    work = Scrub(services, found.append, at_once=1)
+
+    assert kinds_and_blobs(await scrub()) == expected
+
+    findings: list[Finding] = []
+    work = Scrub(services, findings.append, at_once=1)
     for ending in range(256):
         await work.slice(range(ending, ending + 1))
-    assert told(found) == expected
+    assert kinds_and_blobs(findings) == expected
+
     monkeypatch.setattr(scrub_module, "SLICE", 5)
     monkeypatch.setattr(scrub_module, "BATCH", 2)
     storage.read.clear()
-    assert told(await scrub()) == expected
+    assert kinds_and_blobs(await scrub()) == expected
 
 
 @pytest.mark.full
@@ -401,10 +432,10 @@ async def test_scrub_holds_one_slice_in_memory(services_of, storage, store, buck
             return [f" {name}"[1:] for name in await super().names(endings)]  # new strings, as from a folder
 
     async def peak(blobs: int) -> int:
-        for n in range(len(storage.memory.blobs), blobs):
-            name = f"{n:030x}{n % 256:02x}"
+        for number in range(len(storage.memory.blobs), blobs):
+            name = f"{number:030x}{number % 256:02x}"
             storage.memory.blobs[name] = b""
-            await store.put(bucket, f"k{n}", blob=name)
+            await store.put(bucket, f"k{number}", blob=name)
         work = Scrub(services_of(storage=Folder(storage.memory)), print)
         gc.freeze()  # else each collection also checks the objects of earlier tests, which takes long
         tracemalloc.start()
@@ -415,8 +446,9 @@ async def test_scrub_holds_one_slice_in_memory(services_of, storage, store, buck
         assert work.totals.blobs == blobs
         return held
 
-    few = await peak(500)
-    assert await peak(4000) < few * 2
+    small_store = await peak(500)
+    large_store = await peak(4000)
+    assert large_store < small_store * 2
 
 
 async def test_blob_whose_row_has_not_been_applied_yet_is_no_stranger(
@@ -426,9 +458,11 @@ async def test_blob_whose_row_has_not_been_applied_yet_is_no_stranger(
     await stage(storage, blob)
     storage.memory.writing.discard(blob)
     node.missing.append(lambda: store.put(bucket, "key", blob=blob))
-    found: list[Finding] = []
-    await Scrub(services_of(metadata=node), found.append, trash=True).run()
-    assert found == []
+
+    findings: list[Finding] = []
+    await Scrub(services_of(metadata=node), findings.append, trash=True).run()
+
+    assert findings == []
     assert node.missing == []
 
 
@@ -449,8 +483,10 @@ async def test_miscounted_bucket_is_reported_and_corrected(scrub, store, bucket,
     connection.execute("UPDATE state SET gains = '[]'")
     connection.commit()
     connection.close()
-    (found,) = await scrub()
-    assert found.kind == Kind.MISCOUNTED
-    assert found.blob == "bucket"
+
+    (finding,) = await scrub()
+
+    assert finding.kind == Kind.MISCOUNTED
+    assert finding.blob == "bucket"
     assert (await store.engine.usage(bucket.owner, bucket.id)).objects == 1
     assert await scrub() == []

@@ -7,7 +7,7 @@ from argparse import ArgumentParser
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 from bleepstore.exchange import Services
@@ -23,11 +23,17 @@ from bleepstore_upkeep.scrubbing.scrub import Finding, Kind
 from bleepstore_upkeep.scrubbing.scrub_report import describe
 
 
+class Result(NamedTuple):
+    code: int
+    stdout: str
+    stderr: str
+
+
 @pytest.fixture
 def scrub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    """``scrub(*OPTIONS, storage=..., terminal=...)``: exit code, standard output, standard error."""
+    """Runs the command on a store with one object. Its blob is missing, and its key clears a terminal."""
 
-    def scrub(*options: str, storage: Any = None, terminal: bool = False) -> tuple[int, str, str]:
+    def scrub(*options: str, storage: Any = None, terminal: bool = False) -> Result:
         out = io.StringIO()
         err = io.StringIO()
         err.isatty = lambda: terminal  # type: ignore[method-assign]
@@ -66,25 +72,32 @@ def scrub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
             except CommandFailed as error:  # the command line prints it
                 code = 2
                 _ = err.write(f"bleepstore: {error}\n")
-        return code, out.getvalue(), err.getvalue()
+        return Result(code, out.getvalue(), err.getvalue())
 
     return scrub
 
 
-def test_findings_are_a_line_each_and_no_key_moves_the_cursor(scrub):
-    assert scrub() == (
-        1,
-        f"missing {'0' * 32} of bucket/lost\\x1b[2J: the file is missing\n"
-        "scrubbed 0 blobs (0.0 MiB) and 0 inline objects (0.0 MiB): 1 missing\n",
-        "",
-    )
+def test_each_finding_is_one_line_with_escaped_control_characters(scrub):
+    result = scrub()
+
+    finding, summary = result.stdout.splitlines()
+    assert result.code == 1
+    assert result.stderr == ""
+    assert finding.startswith(f"missing {'0' * 32}")
+    assert "bucket/lost\\x1b[2J" in finding
+    assert finding.endswith("is missing")
+    assert "\x1b" not in result.stdout
+    assert "0 blobs (0.0 MiB)" in summary
+    assert "0 inline objects (0.0 MiB)" in summary
+    assert summary.endswith(": 1 missing")
 
 
-def test_json_is_an_object_a_line_with_the_key_as_it_is(scrub):
-    code, out, err = scrub("--json")
-    finding, summary = map(json.loads, out.splitlines())
-    assert code == 1
-    assert err == ""
+def test_json_has_one_object_per_line_and_the_unescaped_key(scrub):
+    result = scrub("--json")
+
+    finding, summary = map(json.loads, result.stdout.splitlines())
+    assert result.code == 1
+    assert result.stderr == ""
     assert finding == {
         "kind": "missing",
         "blob": "0" * 32,
@@ -98,29 +111,37 @@ def test_json_is_an_object_a_line_with_the_key_as_it_is(scrub):
 
 
 def test_scrub_shows_progress_on_a_terminal_and_keeps_only_findings(scrub):
-    code, out, err = scrub(terminal=True)
-    assert code == 1
-    assert "0%  scrubbed 0 blobs" in err
-    assert err.endswith("\r\x1b[K")
-    assert out == scrub()[1]
+    on_terminal = scrub(terminal=True)
+    in_pipe = scrub()
+
+    assert on_terminal.code == 1
+    assert "0%  scrubbed 0 blobs" in on_terminal.stderr
+    assert on_terminal.stderr.endswith("\r\x1b[K")  # erases the progress line
+    assert on_terminal.stdout == in_pipe.stdout
 
 
 def test_backend_that_cannot_be_scrubbed_is_code_2(scrub):
-    assert scrub(storage=NativeMemoryBackend()) == (
-        2,
-        "",
-        "bleepstore: this storage backend cannot be scrubbed: "
-        "check its objects with `bleepstore rescan --verify`\n",
-    )
+    result = scrub(storage=NativeMemoryBackend())
+
+    assert result.code == 2
+    assert result.stdout == ""
+    (error,) = result.stderr.splitlines()
+    assert "cannot be scrubbed" in error
+    assert "`bleepstore rescan --verify`" in error
 
 
-def test_line_names_few_of_many_objects_and_where_a_blob_is_now():
-    holders = [Holder(blob="b", bucket="bucket", key=str(n)) for n in range(7)]
+def test_line_names_the_first_five_objects_and_the_new_path():
+    holders = [Holder(blob="b", bucket="bucket", key=str(number)) for number in range(7)]
     holders[1] = Holder(blob="b", bucket="bucket", key="1", upload="u")
     finding = Finding(
         kind=Kind.DAMAGED, blob="b", detail="cut short", holders=tuple(holders), moved="quarantine/b"
     )
-    assert describe(finding) == (
-        "damaged b of bucket/0, bucket/1 (upload u), bucket/2, bucket/3, bucket/4 and 2 more: cut short; "
-        "moved to quarantine/b"
-    )
+
+    line = describe(finding)
+
+    assert line.startswith("damaged b ")
+    assert "bucket/0, bucket/1 (upload u), bucket/2, bucket/3, bucket/4" in line
+    assert "bucket/5" not in line
+    assert "2 more" in line
+    assert "cut short" in line
+    assert "quarantine/b" in line

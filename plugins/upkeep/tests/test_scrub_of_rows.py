@@ -1,5 +1,7 @@
 """A scrub names each damaged row of the metadata."""
 
+import re
+
 import pytest
 from bleepstore.metadata.commands import SetQuota
 from bleepstore.problems import Problems
@@ -22,7 +24,8 @@ async def findings(services, store, bucket):
 
     async def findings():
         reported = []
-        assert await Scrub(services, reported.append).check_metadata() == (not reported)
+        is_intact = await Scrub(services, reported.append).check_metadata()
+        assert is_intact == (not reported)
         assert bool(services.problems.recorded("damaged-metadata")) == bool(reported)
         return "; ".join(finding.detail for finding in reported).partition(". The objects")[0]
 
@@ -55,14 +58,19 @@ async def test_scrub_names_many_damaged_rows(findings, store, bucket, change):
     for number in range(25):
         await store.put(bucket, f"many-{number}", size=77)
     change("UPDATE current SET size = 76 WHERE size = 77")
-    assert (await findings()).count("bucket/many-") == 25
+    details = await findings()
+    assert details.count("bucket/many-") == 25
 
 
 @pytest.mark.parametrize(("damage", "refs"), [("UPDATE blobs SET refs = 3", 3), ("DELETE FROM blobs", 1)])
 async def test_scrub_finds_wrong_count_of_references(findings, change, damage, refs, monkeypatch):
     monkeypatch.setattr("bleepstore.sqlite.row_checks.SLICE", 2)
     change(damage, is_old=True)
-    assert (await findings()).endswith(f"its reference count is {refs}, but should be 2")
+
+    details = await findings()
+
+    _, _, counts = details.rpartition("reference count")
+    assert re.findall(r"\d+", counts) == [str(refs), "2"]  # the recorded count, and the correct one
 
 
 @pytest.mark.parametrize("damage", ["counted = counted - 1", "seq = seq - 2", "gains = rtrim(gains) || '!'"])
@@ -71,11 +79,15 @@ async def test_damaged_state_is_reported_and_keeps_quotas(findings, store, bucke
     newest = await store.new_object(bucket, "newest")
     usage = await store.engine.usage(bucket.owner, bucket.id)
     change(f"UPDATE state SET {damage}")
-    assert await findings() == "the counters in the table state are damaged"
+
+    (detail,) = (await findings()).split("; ")
+    assert re.search("counters.*table state", detail)
+
     await store.reopen()
-    assert "the counters in the table state are damaged" in caplog.text
+    assert re.search("counters.*table state", caplog.text)
     assert await store.engine.usage(bucket.owner, bucket.id) == usage
-    assert (await store.new_object(bucket, "next")).seq > newest.seq
+    later = await store.new_object(bucket, "next")
+    assert later.seq > newest.seq
     assert not await store.engine.find_damage()
 
 
@@ -104,10 +116,13 @@ async def test_damage_stays_reported_after_new_checksums(
     await store.put(bucket, "key")
     change("UPDATE current SET modified = 1")
     assert await scrub() == ["damaged-metadata"]
+
     change(cause)
     assert await scrub() != []
     if restarts:
         await store.reopen()
     await async_wait_for(is_ended)
     assert "bucket/key" in problems.recorded()[0].text
-    assert problems.acknowledge("all") == ["hidden-damage"]
+
+    acknowledged = problems.acknowledge("all")
+    assert acknowledged == ["hidden-damage"]

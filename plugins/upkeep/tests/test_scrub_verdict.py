@@ -40,17 +40,21 @@ async def test_full_scrub_without_findings_exits_with_0_and_is_recorded(scrub):
 async def test_one_finding_of_any_kind_exits_with_1(scrub, kind):
     totals = Totals()
     totals.findings[kind] = 1
-    assert (await scrub(totals)).code == 1
+    result = await scrub(totals)
+    assert result.code == 1
 
 
 async def test_damaged_data_key_exits_with_1(scrub):
     keys = [SimpleNamespace(is_fault=False), SimpleNamespace(is_fault=True)]
-    assert (await scrub(Totals(), keys=keys)).code == 1
+    result = await scrub(Totals(), keys=keys)
+    assert result.code == 1
 
 
 async def test_quick_scrub_is_not_recorded(scrub):
-    assert not (await scrub(Totals(), quick=True)).is_recorded
+    result = await scrub(Totals(), quick=True)
+    assert not result.is_recorded
 
 
 async def test_scrub_without_one_disk_is_not_recorded(scrub):
-    assert not (await scrub(Totals(missing_disks={"/mnt/b"}))).is_recorded
+    result = await scrub(Totals(missing_disks={"/mnt/b"}))
+    assert not result.is_recorded

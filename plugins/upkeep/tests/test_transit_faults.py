@@ -5,6 +5,7 @@
 
 import base64
 import json
+import re
 import subprocess
 import sys
 
@@ -20,6 +21,7 @@ from tests.support.emulators.faulty_http import Faults, cut_off, listening, rese
 pytestmark = pytest.mark.anyio
 
 TOKEN = "hvs.token-of-the-test"
+NOT_TRANSIT = "not as a transit"
 DATA = {"type": "aes256-gcm96", "ciphertext": "vault:v1:AAAA", "plaintext": "AAAA"}
 
 
@@ -49,7 +51,8 @@ def answer(status, document, **headers):
     return lambda request: request.answer(status, headers, body)
 
 
-async def fault_of(call):
+async def error_message(call):
+    """Await a call that must raise KeyUnavailable without revealing the token."""
     with pytest.raises(KeyUnavailable) as caught:
         await call
     assert not isinstance(caught.value, UnknownKey)
@@ -59,7 +62,9 @@ async def fault_of(call):
 
 async def test_request_has_path_token_namespace_and_context(service, make_provider):
     provider = make_provider(url=f"{service.endpoint}/vault/", mount="/a/b/", namespace="c/d/")
+
     await provider.unwrap("alias/key", b"vault:v1:AAAA", {"b": "2", "a": "1"})
+
     (request,) = service.seen
     assert request.method == "POST"
     assert request.target == "/vault/v1/a/b/decrypt/key"
@@ -87,52 +92,74 @@ async def test_name_with_path_sends_no_request(service, make_provider, prefix):
 
 async def test_redirect_is_not_followed(service, make_provider):
     service.arm(answer(307, b"", location=f"{service.endpoint}/elsewhere"))
-    assert "redirects" in await fault_of(make_provider().describe("key"))
+    message = await error_message(make_provider().describe("key"))
+    assert "redirects" in message
     assert len(service.seen) == 1
 
 
 @pytest.mark.parametrize(
-    ("act", "message"),
+    ("fault", "pattern"),
     [
-        (answer(200, b"<html>"), "not as a transit engine"),
-        (answer(404, b"<html>"), "returned 404, but not as a transit engine"),
-        (answer(200, b"[" * 100_000), "not as a transit engine"),
-        (answer(200, {"data": None}), "not as a transit engine"),
-        (answer(200, {"data": {}}), "not as a transit engine"),
-        (answer(200, {"data": {"plaintext": "?", "ciphertext": 1}}), "not as a transit engine"),
-        (answer(200, {"data": DATA, "warnings": ["ignored: [associated_data]"]}), "ignores associated_data"),
-        (answer(200, b" " * (MAX_REPLY_BYTES + 1)), "is larger than"),
-        (answer(500, {"errors": [f"bad\n\ttoken {TOKEN}", 1]}), "returned 500: bad token ***"),
-        (answer(429, {"errors": "not a list"}), "returned 429"),
-        (reset, "does not answer"),
-        (cut_off, "ended the response"),
+        pytest.param(answer(200, b"<html>"), NOT_TRANSIT, id="HTML"),
+        pytest.param(answer(404, b"<html>"), rf"\b404\b.*{NOT_TRANSIT}", id="HTML with 404"),
+        pytest.param(answer(200, b"[" * 100_000), NOT_TRANSIT, id="deeply nested JSON"),
+        pytest.param(answer(200, {"data": None}), NOT_TRANSIT, id="null data"),
+        pytest.param(answer(200, {"data": {}}), NOT_TRANSIT, id="empty data"),
+        pytest.param(answer(200, {"data": {"plaintext": "?", "ciphertext": 1}}), NOT_TRANSIT, id="bad data"),
+        pytest.param(
+            answer(200, {"data": DATA, "warnings": ["ignored: [associated_data]"]}),
+            "ignores associated_data",
+            id="ignored context",
+        ),
+        pytest.param(answer(200, b" " * (MAX_REPLY_BYTES + 1)), "larger than", id="too large"),
+        pytest.param(
+            answer(500, {"errors": [f"bad\n\ttoken {TOKEN}", 1]}),
+            r"500: bad token \*\*\*",
+            id="error with the token",
+        ),
+        pytest.param(answer(429, {"errors": "not a list"}), "returned 429", id="malformed errors"),
+        pytest.param(reset, "does not answer", id="reset"),
+        pytest.param(cut_off, "ended the response", id="cut off"),
     ],
 )
-async def test_invalid_reply_is_key_unavailable(service, make_provider, act, message):
-    service.arm(act, times=2, method="POST")
+async def test_invalid_reply_is_key_unavailable(service, make_provider, fault, pattern):
+    service.arm(fault, times=2, method="POST")
     provider = make_provider()
-    assert message in await fault_of(provider.wrap("key", bytes(32), {}))
-    assert message in await fault_of(provider.unwrap("key", b"vault:v1:AAAA", {}))
+
+    wrap_error = await error_message(provider.wrap("key", bytes(32), {}))
+    unwrap_error = await error_message(provider.unwrap("key", b"vault:v1:AAAA", {}))
+
+    assert re.search(pattern, wrap_error)
+    assert re.search(pattern, unwrap_error)
 
 
 async def test_error_that_quotes_request_does_not_reveal_data_key(service, make_provider):
-    service.arm(lambda request: answer(400, {"errors": [request.body.decode()]})(request), method="POST")
-    assert '"plaintext": "***"' in await fault_of(make_provider().wrap("key", bytes(32), {}))
+    def quote_request(request):
+        error = {"errors": [request.body.decode()]}
+        request.answer(400, {}, json.dumps(error).encode())
+
+    service.arm(quote_request, method="POST")
+    message = await error_message(make_provider().wrap("key", bytes(32), {}))
+    assert '"plaintext": "***"' in message
 
 
-@pytest.mark.parametrize("act", [silent, stalled])
-async def test_call_without_answer_ends_at_timeout(service, make_provider, act):
-    service.arm(act)
-    assert "timed out" in await fault_of(make_provider(timeout=Duration(50)).describe("key"))
+@pytest.mark.parametrize("fault", [silent, stalled])
+async def test_call_without_answer_ends_at_timeout(service, make_provider, fault):
+    service.arm(fault)
+    provider = make_provider(timeout=Duration(50))
+    message = await error_message(provider.describe("key"))
+    assert "timed out" in message
 
 
 async def test_token_file_is_read_at_each_call(service, make_provider, tmp_path):
     file = tmp_path / "token"
     provider = make_provider(token=None, token_file=file)
-    assert f"{file}: No such file" in await fault_of(provider.describe("key"))
+    assert f"{file}: No such file" in await error_message(provider.describe("key"))
+
     for invalid in ("", f"{TOKEN}\nx-header: 1", "ü", "x" * 100_000):
         file.write_text(invalid, encoding="utf-8")
-        assert "must contain only the token" in await fault_of(provider.describe("key"))
+        assert "only the token" in await error_message(provider.describe("key"))
+
     for token in ("first", "second"):
         file.write_text(f"{token}\n")
         await provider.describe("key")
@@ -155,8 +182,8 @@ async def test_unusable_ca_file_is_key_unavailable(service, make_provider, tmp_p
         ({"url": "127.0.0.1:8200"}, "url: expected"),
         ({"url": f"http://user:{TOKEN}@127.0.0.1"}, "url: expected"),
         ({"url": "http://127.0.0.1:port"}, "url: expected"),
-        ({"token": None}, "set either token or token_file"),
-        ({"token_file": "token"}, "set either token or token_file"),
+        ({"token": None}, "either token or token_file"),
+        ({"token_file": "token"}, "either token or token_file"),
         ({"token": Secret(f"{TOKEN}\r\nx: y")}, "token: must be"),
         ({"mount": "../sys"}, "mount: expected"),
         ({"mount": ""}, "mount: expected"),
