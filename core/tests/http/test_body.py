@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.errors import S3Error
-from bleepstore.http.bodies.framing import BYTES_PER_CHUNK, FREE_CHUNKS, LINES_PER_TURN
+from bleepstore.http.bodies.aws_chunked import BYTES_PER_CHUNK, FREE_CHUNKS, LINES_PER_TURN
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import checksummer
 from hypothesis import given, settings

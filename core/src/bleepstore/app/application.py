@@ -34,9 +34,9 @@ from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.app.plugins.hook_results import one_line
 from bleepstore.app.plugins.hooks import Hooks
 from bleepstore.app.plugins.hooks import StartFailed as StartFailed
-from bleepstore.app.plugins.plugin_apis import plugin_apis
 from bleepstore.app.plugins.plugin_manager import Manager, Replacement
 from bleepstore.app.plugins.plugin_routes import plugin_routes
+from bleepstore.app.plugins.signed_api_handlers import signed_api_handlers
 from bleepstore.app.provisioning.configured_buckets import (
     check_buckets,
     provision,
@@ -257,7 +257,7 @@ class App:
         resolvers = self._hooks.all("address_resolvers", AddressResolver, context=context)
         wrappers = self._hooks.all("exchange_wrappers", callable, context=context)
         starlette = plugin_routes(self._hooks, context, services)
-        routing = Routing(services, resolvers, wrappers, plugin_apis(self._hooks, context, services))
+        routing = Routing(services, resolvers, wrappers, signed_api_handlers(self._hooks, context, services))
         observers = self._hooks.all("reply_observers", callable, context=context)
         entry = RehearsalHooks.of(services).entry or S3Entry
         routed = routing.answer, routing.find

@@ -8,9 +8,9 @@ from bleepstore.sqlite.disk_reserve import nearly_full_below
 from bleepstore.storage import OutOfSpace, Unavailable
 from bleepstore_metadata_raft.files import free_space, peer_space
 from bleepstore_metadata_raft.files.free_space import Space, healing_space
-from bleepstore_metadata_raft.files.repair import healing
-from bleepstore_metadata_raft.files.repair.healing import Healing
+from bleepstore_metadata_raft.files.repair import healing_schedule
 from bleepstore_metadata_raft.files.repair.healing_pass import HealingPass
+from bleepstore_metadata_raft.files.repair.healing_schedule import Healing
 from bleepstore_metadata_raft.files.repair.repair_round import Repair
 from bleepstore_metadata_raft.membership.node_site import Site
 from bleepstore_metadata_raft.membership.roster import Roster
@@ -26,8 +26,8 @@ GIB = 1024**3
 
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch):
-    monkeypatch.setattr(healing, "POLL_INTERVAL", 0.02)
-    monkeypatch.setattr(healing, "PAUSES", (0.02, 0.02))
+    monkeypatch.setattr(healing_schedule, "POLL_INTERVAL", 0.02)
+    monkeypatch.setattr(healing_schedule, "PAUSES", (0.02, 0.02))
     monkeypatch.setattr(free_space, "MAX_AGE", 0)
     monkeypatch.setattr(peer_space, "MAX_AGE", 0)
 

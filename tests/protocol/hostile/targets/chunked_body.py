@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from bleepstore.access import ANONYMOUS, Authentication
 from bleepstore.errors import S3Error
-from bleepstore.http.bodies.framing import SCHEMES, ChunkDecoder, Scheme
+from bleepstore.http.bodies.aws_chunked import SCHEMES, ChunkDecoder, Scheme
 from bleepstore.http.bodies.request_body import RequestBody
 
 from tests.protocol.hostile.exchanges import run

@@ -5,8 +5,8 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from bleepstore.auth.policies.acl import object_acl_from_headers
+from bleepstore.http.bodies.aws_chunked import PLAIN
 from bleepstore.http.bodies.digests import read_declared
-from bleepstore.http.bodies.framing import PLAIN
 from bleepstore.http.headers import content_length, is_header
 from bleepstore.http.object_headers import (
     metadata_headers,

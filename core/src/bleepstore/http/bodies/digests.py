@@ -29,7 +29,7 @@ from typing import NamedTuple
 
 from bleepstore.access import ChunkSigner
 from bleepstore.errors import S3Error
-from bleepstore.http.bodies.framing import PLAIN, Piece, Scheme
+from bleepstore.http.bodies.aws_chunked import PLAIN, Piece, Scheme
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import ALGORITHMS, HEADERS, Checksummer, checksummer, parse_value
 

@@ -13,8 +13,8 @@ from collections.abc import AsyncIterator
 from bleepstore.access import Authentication
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body
+from bleepstore.http.bodies.aws_chunked import PLAIN, Piece
 from bleepstore.http.bodies.digests import Digests, read_declared
-from bleepstore.http.bodies.framing import PLAIN, Piece
 from bleepstore.http.bodies.request_body import MAX_HASHED_INLINE, VerifiedBody
 from bleepstore.turns import in_turns
 

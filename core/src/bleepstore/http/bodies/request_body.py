@@ -26,9 +26,9 @@ from typing import Any
 from bleepstore.access import Authentication, ChunkSigner
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Body
+from bleepstore.http.bodies.aws_chunked import PLAIN, SCHEMES, ChunkDecoder, Piece
 from bleepstore.http.bodies.body_budget import SMALL_PIECE, BodyBudget
 from bleepstore.http.bodies.digests import UNCHECKED_CHUNKS, Digests, read_declared
-from bleepstore.http.bodies.framing import PLAIN, SCHEMES, ChunkDecoder, Piece
 from bleepstore.http.headers import content_length
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import ALGORITHMS

@@ -34,7 +34,7 @@ from bleepstore.storage import Measure, StorageFault, Unavailable
 from bleepstore.turns import is_set_within
 
 from bleepstore_metadata_raft.files.repair.copy_count import Progress
-from bleepstore_metadata_raft.files.repair.healing import Healing
+from bleepstore_metadata_raft.files.repair.healing_schedule import Healing
 from bleepstore_metadata_raft.files.repair.repair_round import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
 from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease

@@ -10,8 +10,8 @@ from bleepstore.problems import Problem
 from bleepstore.terminal import counted, format_bytes
 
 from bleepstore_metadata_raft.files.repair.dead_members import older_members
-from bleepstore_metadata_raft.files.repair.healing import Healing
 from bleepstore_metadata_raft.files.repair.healing_pass import Obstacles
+from bleepstore_metadata_raft.files.repair.healing_schedule import Healing
 from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.membership.members import Membership
 

@@ -10,7 +10,7 @@ from bleepstore.exchange import Handler, Services
 from bleepstore.plugin import ApiSpec, Context
 
 
-def plugin_apis(hooks: Hooks, context: Context, services: Services) -> dict[str, Handler]:
+def signed_api_handlers(hooks: Hooks, context: Context, services: Services) -> dict[str, Handler]:
     """Handlers by the prefix of their paths. Raises StartFailed."""
     handlers: dict[str, Handler] = {}
     for spec in hooks.all("signed_apis", ApiSpec, context=context):
