@@ -205,8 +205,7 @@ async def _as_request(
                 rule = other_rule
 
     reason = fixed_refusal(identity, action)
-    is_refused_by_s3 = service == "s3" and decision != "allowed"
-    if reason is not None and not is_refused_by_s3:
+    if reason is not None and (decision == "allowed" or service != "s3"):
         return "explicitDeny", reason
     if decision == "allowed" and identity.session is not None and action.lower() == "s3:updatejobstatus":
         rule += ", but temporary credentials can only cancel a job"

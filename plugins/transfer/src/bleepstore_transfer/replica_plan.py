@@ -49,8 +49,8 @@ def plan(items: Sequence[Item], history: KeyHistory, originals: Mapping[Item, st
     oldest_above = None  # the date of the nearest original whose copy is above the current item
     newest_first = reversed(list(_compare(items, history, originals)))
     for step in newest_first:
-        new_marker = step.replica if step.item.marker else None
-        would_hide_original = new_marker and oldest_above and oldest_above <= new_marker.modified
+        marker_replica = step.replica if step.item.marker else None
+        would_hide_original = marker_replica and oldest_above and oldest_above <= marker_replica.modified
         if would_hide_original:
             # It may be a marker of this store that arrived late, and has no entry in the ledger.
             steps.append(Step(step.item, SUPERSEDED))

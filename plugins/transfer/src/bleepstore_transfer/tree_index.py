@@ -138,8 +138,8 @@ class IndexWriter:
         except BaseException:
             self._file.close()
             raise
-        if not is_last_line_complete:  # otherwise the next line would be appended to it, and be invalid too
-            self._file.write("\n")
+        if not is_last_line_complete:
+            self._file.write("\n")  # so that the next entry starts on its own line
         return self
 
     def __exit__(self, *_: object) -> None:

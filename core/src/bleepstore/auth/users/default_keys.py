@@ -139,8 +139,8 @@ class DefaultKeyGuard(Authenticator):
         # Forms also send ``null`` if their page has a strict Referrer-Policy, as pages of Django have. Then
         # only Sec-Fetch-Site shows that the page is from this machine. Browsers do not say so for a sandboxed
         # page.
-        is_hidden_same_site = origin == "null" and site in ("same-origin", "same-site")
-        if is_hidden_same_site and is_local_origin(f"http://{x.host}"):
+        is_null_from_same_site = origin == "null" and site in ("same-origin", "same-site")
+        if is_null_from_same_site and is_local_origin(f"http://{x.host}"):
             return None
         if is_local_origin(origin) or await self._allows_origin(x, origin):
             return None

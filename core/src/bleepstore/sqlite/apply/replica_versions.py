@@ -80,7 +80,7 @@ def put_marker(transaction: Transaction, command: c.DeleteObject, replica: Repli
 def _finish(
     transaction: Transaction, write: Write, replica: Replica, seq: int, properties: ObjectProperties | None
 ) -> None:
-    """Correct when the next older version became noncurrent, and queue an imported version."""
+    """Update the time at which the next older version became noncurrent, and queue an imported version."""
     if replica.follows is not None:
         values = write.bucket, write.key.encode(), seq, replica.modified, replica.follows
         row_checksums.check_where(transaction.connection, "history", _NEXT_OLDER, values[:3])

@@ -89,7 +89,7 @@ def _queue_existing(
     copy = db.execute(f"SELECT version FROM replication_ledger WHERE {_ENTRY}", place).fetchone()
 
     needs_first_copy = copy is None and rule.existing and not queued
-    # A ledger entry without a version id stands for a lifecycle rule's delete marker, which is never copied.
+    # A ledger entry whose version is NULL is a lifecycle rule's delete marker, which is never copied.
     has_lost_copy = copy is not None and again and copy[0] is not None
     if needs_first_copy or has_lost_copy:
         replication_queue.add(transaction, command.bucket, version, rule, DATA, command.at)
@@ -139,7 +139,7 @@ def record_attempt(transaction: Transaction, command: c.RecordAttempt) -> None:
         tried = False
         if not command.keeps_order:
             _queue_newest_again(transaction, command)
-    if is_current:  # otherwise the entry changed during the attempt, and its work must be repeated
+    if is_current:  # otherwise the entry changed during the attempt, and its changes must be sent again
         work &= ~command.done
     if not work:
         db.execute(f"DELETE FROM replication_queue WHERE {_ENTRY}", place)
