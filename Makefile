@@ -36,6 +36,8 @@ endif
 .PHONY: test test-ci test-full test-slow test-isolated test-newest test-model test-macos test-system test-asgi
 
 help:
+	@echo "Each command first installs what it needs, in .venv and .tools."
+	@echo
 	@echo "make serve [PORT=9000] [DIR=bleepstore-data]      run the server"
 	@echo "make check                                        check format, lint, types and imports"
 	@echo "make format                                       format the code"
@@ -49,10 +51,10 @@ help:
 
 help-all: help
 	@echo
-	@echo "Other selections of tests:"
+	@echo "Other selections of tests (tests/README.md explains the levels and suites):"
 	@echo "make test-ci                                      run the tests of the level ci"
 	@echo "make test-slow                                    run the tests that are not quick and need only Python"
-	@echo "make test-isolated                                run these and the quick ones without the packages for development"
+	@echo "make test-isolated                                run test-slow and test without the packages for development"
 	@echo "make test-newest                                  test with the newest version of every dependency"
 	@echo "make test-model                                   compare the server with the model of S3 in the newest botocore"
 	@echo "make test-system                                  run the tests that need other programs, without the clients"
@@ -71,7 +73,7 @@ help-all: help
 	@echo "make damages [COUNT=100] [FIRST_SEED=0]           test scrub and salvage with random damages of the database"
 	@echo "make flips [FLIPS=1000] [UNCHECKED=1]             test requests and background work with flipped bits in the database"
 	@echo "make coverage [AREA=NAME]                         measure the branch coverage of the code that keeps and deletes data"
-	@echo "make mutants [SEED=0] [COUNT=150] [AREA=NAME]     plant small faults in that code, and list those that no test notices"
+	@echo "make mutants [SEED=0] [COUNT=150] [AREA=NAME]     plant small faults in the code that keeps data, and list those that no test notices"
 	@echo "make fill-disks                                   fill three disks of one server (needs root)"
 	@echo "make torture [MINUTES=30] [SEED=...] [LOG=postgres] [BACKEND=aws] [FAULTS=starve]   test failures of cluster nodes under load"
 	@echo "make torture-log                                  test a damaged log in each order of starts"

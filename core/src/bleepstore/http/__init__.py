@@ -1,4 +1,4 @@
-"""HTTP: connections, headers and bodies. Nothing here depends on the operations of S3.
+"""HTTP: connections, headers and bodies. The operations of S3 are in ``s3/``.
 
 Authority: RFC 9110 and 9112, and https://docs.aws.amazon.com/AmazonS3/latest/API/RESTCommonRequestHeaders.html
 

@@ -1,1 +1,4 @@
-"""The plugin host: finds plugins, decides which of them gets a name, and calls their hooks."""
+"""The plugin host. Begin with ``discovery``, which finds plugins and checks their API versions.
+
+``hooks`` calls them. ``name_claims`` resolves conflicts between the names of their commands or settings.
+"""

@@ -1,4 +1,5 @@
 """Restores missing copies and deletes surplus ones, in the background.
 
-``repair_round`` brings this node's files to the right state. ``healing`` replaces the copies of dead members.
+A ``repair_round`` fetches the files that this node should have, and removes the others. A ``healing_pass``
+replaces the copies of dead members. Each has a schedule that decides when it runs.
 """
