@@ -62,7 +62,8 @@ class DirectWriter:
             else:
                 write_all(self._file, head)
                 write_all(self._file, rest[:taken])
-            head, rest = b"", rest[taken:]
+            head = b""
+            rest = rest[taken:]
         self.tail = head + rest
 
     def finish(self, trailer: bytes) -> None:

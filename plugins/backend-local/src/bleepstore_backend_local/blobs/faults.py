@@ -32,8 +32,17 @@ def faults(blob: str, *, absent: type[StorageFault] = BackendFailed) -> Iterator
         if error.errno == errno.ENOENT and absent is not BackendFailed:
             raise absent(blob) from error
         is_busy = error.errno in TOO_MANY_FILES or getattr(error, "winerror", 0) in _IN_USE
-        kind = OutOfSpace if error.errno in _FULL else Unavailable if is_busy else BackendFailed
-        cause = f"its folder {TWO_MOUNTS}" if error.errno == errno.EXDEV else error.strerror or str(error)
+        kind: type[StorageFault]
+        if error.errno in _FULL:
+            kind = OutOfSpace
+        elif is_busy:
+            kind = Unavailable
+        else:
+            kind = BackendFailed
+
+        cause = error.strerror or str(error)
+        if error.errno == errno.EXDEV:
+            cause = f"its folder {TWO_MOUNTS}"
         fault = kind(f"{blob}: {cause}")
         fault.add_note(cause)
         raise fault from error

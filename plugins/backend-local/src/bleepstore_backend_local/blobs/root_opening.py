@@ -62,7 +62,8 @@ def identify_root(root: Path, store_id: str, *, fresh: bool, durable: bool) -> N
         stored = path.read_text()
     except FileNotFoundError:
         blobs = root / "blobs"
-        if is_present(blobs) and any(any(content_of(folder)) for folder in content_of(blobs)):
+        has_blobs = is_present(blobs) and any(any(content_of(folder)) for folder in content_of(blobs))
+        if has_blobs:
             raise StoreMismatch(f"{root}: contains blobs, but no file {STORE_ID}") from None
         if not fresh:
             raise StoreMismatch(

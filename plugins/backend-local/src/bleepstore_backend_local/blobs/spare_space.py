@@ -40,7 +40,8 @@ def replace_in_root(path: Path, text: str) -> None:
 
 def _free_step(path: Path) -> bool:
     with contextlib.suppress(FileNotFoundError), path.open("r+b") as lock:
-        if (size := path.stat().st_size) >= 2 * STEP:
+        size = path.stat().st_size
+        if size >= 2 * STEP:
             lock.truncate(size - STEP)
             sync_file(lock.fileno())
             return True

@@ -62,13 +62,15 @@ def run(options: Namespace) -> int:
             f"{root.parent}: is a backup, which cannot span several disks: specify the data directory"
         )
     with failures(folder):
-        earlier_format = identity(root)[1]
+        _, earlier_format = identity(root)
         is_new = preview_addition(root, folder, is_node=is_node(options)).change == "added"
         handing_over = _handed_over(folder, root) if is_new else contextlib.nullcontext()
         with handing_over, as_owner(root), claimed_by_command(root / LOCK):
             addition = carry_out_addition(root, folder, is_node=is_node(options))
         lines = [_result(options, addition), *_rebuilding(options, root, addition)]
-        lines += [NEW_FORMAT] if identity(root)[1] > earlier_format else []
+        _, current_format = identity(root)
+        if current_format > earlier_format:
+            lines.append(NEW_FORMAT)
     warnings = _shared_space(options, root, addition) if is_new else []
     for warning in warnings:
         print_error(warning)
@@ -80,22 +82,24 @@ def run(options: Namespace) -> int:
 @contextlib.contextmanager
 def _handed_over(folder: Path, root: Path) -> Iterator[None]:
     """Give the new folder to the server's user if root runs the command, unless the folder is refused."""
-    owner = owner_of(root)
+    user, group = owner_of(root)
     before = folder.stat()
-    if os.geteuid() != 0 or owner[0] in (0, before.st_uid):
+    needs_new_owner = os.geteuid() == 0 and user not in (0, before.st_uid)
+    if not needs_new_owner:
         yield
         return
     with as_owner(root):
         if not os.access(folder, os.F_OK, effective_ids=True):
             raise CommandFailed(
-                f"{folder}: the server's user {owner[0]} cannot reach it: give this user access to its "
+                f"{folder}: the server's user {user} cannot reach it: give this user access to its "
                 "parent folders"
             )
-    with contextlib.suppress(PermissionError):  # NFS and FAT. The folder may be writable as it is
-        os.chown(folder, *owner)
+    with contextlib.suppress(PermissionError):  # NFS and FAT refuse it, but the folder may be writable anyway
+        os.chown(folder, user, group)
     try:
         yield
     except BaseException:
+        # Restore the owner, unless the folder already has its mark and so belongs to the store.
         if not (folder / MARK).exists():
             with contextlib.suppress(OSError):
                 os.chown(folder, before.st_uid, before.st_gid)
@@ -129,9 +133,8 @@ def _shared_space(options: Namespace, root: Path, addition: Addition) -> list[st
     for path in (disk.path or root for disk in addition.disks if disk != addition.disk):
         with contextlib.suppress(OSError):
             if in_time(Path.stat, path).st_dev == device:
-                drain, forget = (
-                    command_line(options, f"disks {one}", options.disk) for one in ("drain", "forget")
-                )
+                drain = command_line(options, "disks drain", options.disk)
+                forget = command_line(options, "disks forget", options.disk)
                 return [
                     f"{options.disk} is on the same file system as {path}, so it adds no space. Is its disk "
                     f"mounted? If not, run `{drain}` and `{forget}` before you mount it"

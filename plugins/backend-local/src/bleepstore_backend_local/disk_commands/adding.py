@@ -48,11 +48,11 @@ def preview_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addi
 
 def carry_out_addition(root: Path, folder: Path, *, is_node: bool = False) -> Addition:
     """Add a disk like :func:`add_disk`, with absolute paths. Returns what was done."""
-    preview_addition(root, folder, is_node=is_node)
+    preview_addition(root, folder, is_node=is_node)  # refuses a folder before the lock file is created
     with list_lock(root), _locked_folder(folder):
         addition = plan_addition(root, folder, is_node=is_node)
-        store = identity(root)[0]
-        if addition.disk.path:
+        store, _ = identity(root)
+        if addition.disk.path:  # root_dir has no path, and needs no mark
             if addition.disk.id not in known_disks(root):
                 record_disks(root, {addition.disk.id: ""})
             _prepare(folder, Mark(store=store, disk=addition.disk.id, root=str(root)))

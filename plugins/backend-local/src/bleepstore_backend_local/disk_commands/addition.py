@@ -42,10 +42,14 @@ def plan_addition(root: Path, folder: Path, *, is_node: bool = False) -> Additio
 
     Both paths are absolute. Raises FolderRefused, BackendFailed, OSError.
     """
-    if (listed := intact_list(root)) is not None:
+    listed = intact_list(root)
+    if listed is not None:
         return _plan(root, folder, listed, is_node=is_node)
+
+    # The list is lost or damaged. Rebuild it from the record, in which only the listed disks have a path.
     known = known_disks(root)
-    listed = [*ONLY_FIRST, *(ListedDisk(id=disk, path=path) for disk, path in known.items() if path)]
+    recorded = [ListedDisk(id=disk_id, path=path) for disk_id, path in known.items() if path]
+    listed = [*ONLY_FIRST, *recorded]
     if not known and _mark_of(folder) is None:
         raise FolderRefused(
             folder,
@@ -63,34 +67,38 @@ def _plan(root: Path, folder: Path, listed: Sequence[ListedDisk], *, is_node: bo
         change, disk = _listed_again(listed[0])
     else:
         change, disk = _plan_further(root, folder, listed, is_node=is_node)
-    disks = {one.id: one for one in (*listed, disk)}
-    return Addition(change=change, disk=disk, disks=list(disks.values()))
+
+    disks_by_id = {entry.id: entry for entry in listed}
+    disks_by_id[disk.id] = disk  # a disk that is already listed keeps its position
+    return Addition(change=change, disk=disk, disks=list(disks_by_id.values()))
 
 
 def _plan_further(
     root: Path, folder: Path, listed: Sequence[ListedDisk], *, is_node: bool
 ) -> tuple[Change, ListedDisk]:
     paths = {disk: resolved(disk.path or root) for disk in listed}
-    real = resolved(folder)
-    at_path = next((disk for disk, path in paths.items() if path == real), None)
+    real_path = resolved(folder)
+    listed_at_path = next((disk for disk, path in paths.items() if path == real_path), None)
     mark = _mark_of(folder)
-    if at_path is not None and mark is None and not in_time(has_files, folder):
+    is_empty_mount_point = listed_at_path is not None and mark is None and not in_time(has_files, folder)
+    if is_empty_mount_point:
         raise FolderRefused(
             folder,
             "is listed, but its disk is not mounted: mount it. To replace a dead disk, first abandon it "
             "with `bleepstore disks forget`",
         )
-    others = (path for disk, path in paths.items() if mark is None or disk.id != mark.disk)
-    check_separate(folder, real, others)
+
+    other_paths = (path for disk, path in paths.items() if mark is None or disk.id != mark.disk)
+    check_separate(folder, real_path, other_paths)
     in_time(check_usable, folder)
     if mark is not None:
         _check_owner(root, folder, mark, listed, is_node=is_node)
-        if at_path is not None and at_path.id != mark.disk:
+        if listed_at_path is not None and listed_at_path.id != mark.disk:
             own = next((disk.path for disk in listed if disk.id == mark.disk), "a path of its own")
             raise FolderRefused(folder, f"is the path of another disk of this store: mount this one at {own}")
         return _plan_marked(folder, mark, listed)
-    if at_path is not None:
-        return "marked", replace(at_path, state="active")
+    if listed_at_path is not None:
+        return "marked", replace(listed_at_path, state="active")
     in_time(check_empty, folder)
     return "added", ListedDisk(id=secrets.token_hex(8), path=str(folder))
 
@@ -102,7 +110,8 @@ def _check_owner(
 
     Raises FolderRefused. The nodes of a cluster have one store id, and often the same paths.
     """
-    if mark.store != identity(root)[0] or mark.disk == FIRST:
+    store, _ = identity(root)
+    if mark.store != store or mark.disk == FIRST:
         raise FolderRefused(folder, f"is a disk of another store (in {mark.root}): choose an empty folder")
     if has_other_owner(mark, root):
         raise FolderRefused(
@@ -110,9 +119,10 @@ def _check_owner(
         )
     known = known_disks(root)
     if not known and intact_list(root) is None:
-        return  # only the marks are left
+        return  # the list and the record are both lost, so the mark is the only evidence
     is_known = mark.disk in known or any(disk.id == mark.disk for disk in listed)
-    if not is_known and (is_node or mark.root != str(root)):
+    may_have_other_owner = is_node or mark.root != str(root)
+    if not is_known and may_have_other_owner:
         raise FolderRefused(
             folder,
             f"is a disk of another node or a copy of this store (in {mark.root}): choose an empty folder",
@@ -128,7 +138,7 @@ def _plan_marked(folder: Path, mark: Mark, listed: Sequence[ListedDisk]) -> tupl
         return _listed_again(existing)
     if _is_same(folder, Path(existing.path)):
         raise FolderRefused(folder, f"is the listed disk {existing.path} under another path")
-    if _still_has(existing):
+    if _is_still_mounted(existing):
         raise FolderRefused(
             folder,
             f"is a clone of the disk {existing.path}: to use it instead, stop the server, bring the clone up "
@@ -138,7 +148,8 @@ def _plan_marked(folder: Path, mark: Mark, listed: Sequence[ListedDisk]) -> tupl
 
 
 def _listed_again(disk: ListedDisk) -> tuple[Change, ListedDisk]:
-    return "unchanged" if disk.state == "active" else "activated", replace(disk, state="active")
+    change: Change = "unchanged" if disk.state == "active" else "activated"
+    return change, replace(disk, state="active")
 
 
 def _mark_of(folder: Path) -> Mark | None:
@@ -169,7 +180,8 @@ def _is_same(folder: Path, other: Path) -> bool:
         return False
 
 
-def _still_has(disk: ListedDisk) -> bool:
+def _is_still_mounted(disk: ListedDisk) -> bool:
     with contextlib.suppress(OSError, ValueError):
-        return (mark := in_time(read_mark, disk.path)) is not None and mark.disk == disk.id
+        mark = in_time(read_mark, disk.path)
+        return mark is not None and mark.disk == disk.id
     return False

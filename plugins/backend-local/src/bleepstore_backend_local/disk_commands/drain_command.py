@@ -164,20 +164,23 @@ async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: 
     targets = [disk for disk in statuses if disk.state == "active" and not disk.fault and disk.path != path]
     capacities = {disk.file_system: _capacity_of(disk, statuses[0]) for disk in targets}
     folders = {disk.root: disk for disk in (disks.first, *disks.further)}
-    own = 0
-    others = 0
+    own = 0  # the bytes that this drain needs
+    others = 0  # the bytes that the running drains need
     largest = 0
     for disk in statuses:
-        if disk.path in folders and not disk.fault and (disk.path == path or disk.state == "draining"):
-            content = await _measure(folders[disk.path])
-            needed = (
-                0 if disk.file_system in capacities else content.total
-            )  # there, each move frees its space
-            if disk.path == path:
-                own = needed
-                largest = content.largest
-            else:
-                others += needed
+        is_readable = disk.path in folders and not disk.fault
+        will_be_emptied = disk.path == path or disk.state == "draining"
+        if not (is_readable and will_be_emptied):
+            continue
+
+        content = await _measure(folders[disk.path])
+        # A move within one file system frees as much space as it takes.
+        needed = 0 if disk.file_system in capacities else content.total
+        if disk.path == path:
+            own = needed
+            largest = content.largest
+        else:
+            others += needed
     capacity = sum(capacities.values())
     remedy = "add a disk or delete objects"
     if own and own + others > capacity:
@@ -186,7 +189,8 @@ async def _check_capacity(disks: DiskSet, statuses: Sequence[DiskStatus], path: 
             f"{path}: its files need {format_bytes(own)}{drains}, and the other disks have space for "
             f"{format_bytes(capacity)}, so {format_bytes(own + others - capacity)} more is needed: {remedy}"
         )
-    if largest > (most := max(capacities.values())):
+    most = max(capacities.values())
+    if largest > most:
         raise CommandFailed(
             f"{path}: its largest file needs {format_bytes(largest)}, and no other disk has space for more "
             f"than {format_bytes(most)}, so {format_bytes(largest - most)} more is needed: {remedy}"

@@ -41,7 +41,8 @@ class DrainWatcher:
         self._id = disk.id
         self._path = disk.path or str(root)
         self._line = line
-        self._progress = self._at_start = read_progress(root, disk.id)
+        self._at_start = read_progress(root, disk.id)
+        self._progress = self._at_start
         self._worked_at = self._waiting_since = self._mover_seen_at = time.monotonic()
         self._said = ""
 
@@ -69,7 +70,10 @@ class DrainWatcher:
                 assert disks is not None
                 working = asyncio.create_task(Mover(disks, unpaced()).work())
                 try:
-                    while not (await asyncio.wait([working], timeout=POLL_INTERVAL))[0]:
+                    while True:
+                        done, _ = await asyncio.wait([working], timeout=POLL_INTERVAL)
+                        if done:
+                            break
                         if self._has_ended() or server_runs(self._root, own_journals=1):
                             return
                     working.result()
@@ -89,7 +93,10 @@ class DrainWatcher:
         if not progress.waiting:
             self._waiting_since = now
         self._progress = progress
-        if state == "drained" or (progress.is_stuck and progress != self._at_start):
+
+        # A report from before this command does not count, because the drain tries its files again.
+        is_newly_stuck = progress.is_stuck and progress != self._at_start
+        if state == "drained" or is_newly_stuck:
             return True
         self._show()
         return False

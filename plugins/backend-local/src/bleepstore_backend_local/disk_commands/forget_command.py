@@ -58,12 +58,15 @@ def run(options: Namespace) -> int:
     """Run ``disks forget``. The exit code is FOUND if the user does not confirm. Raises CommandFailed."""
     check_further_disks()
     with opened_root(options) as root, contextlib.closing(LostObjects()) as lost:
-        if (disks := intact_list(root)) is None:
+        disks = intact_list(root)
+        if disks is None:
             raise CommandFailed(
                 f"{root / DISK_LIST}: is lost or damaged: rebuild it with "
                 f"`{command_line(options, 'disks add', root)}`"
             )
-        named = list(dict.fromkeys(find_disk(root, disks, path) for path in (options.disk, *options.also)))
+
+        paths = (options.disk, *options.also)
+        named = list(dict.fromkeys(find_disk(root, disks, path) for path in paths))  # each disk once
         if any(disk.id == FIRST for disk in named):
             raise CommandFailed(
                 f"{root}: is the root_dir, which a store always needs: to move its files to the other disks, "
@@ -85,16 +88,18 @@ async def _give_up(options: Namespace, root: Path, dead: Sequence[ListedDisk], l
     disks = read_list(root)
     missing = missing_disks(root, disks)
     _check_missing(options, dead, missing)
-    ids = {disk.id for disk in dead}
+    dead_ids = {disk.id for disk in dead}
     line = Line()
     async with options.open_store(shared=True) as services:
         search = LossSearch(services, _remaining(root, disks, missing), lost)
         async with line.ticking(lambda: f"looked for {counted(search.checked, 'file')}"):
             await search.run()
-    others = [disk for disk in disks if disk.id in missing.keys() - ids]
-    if others and _losses(lost):
-        paths = ", ".join(disk.path for disk in others)
-        also = " ".join(f"--also {shlex.quote(disk.path)}" for disk in others)
+
+    # A file that was not found may be on another missing disk, so its object may not be lost.
+    also_missing = [disk for disk in disks if disk.id in missing and disk.id not in dead_ids]
+    if also_missing and _losses(lost):
+        paths = ", ".join(disk.path for disk in also_missing)
+        also = " ".join(f"--also {shlex.quote(disk.path)}" for disk in also_missing)
         raise CommandFailed(
             f"{paths}: is also missing, so the lost objects cannot be determined: mount it, or abandon it "
             f"at the same time with {also}"
@@ -103,10 +108,12 @@ async def _give_up(options: Namespace, root: Path, dead: Sequence[ListedDisk], l
         _print_lost(holder, as_json=options.json)
     subject = " and ".join(f"{disk.path} {missing[disk.id]}" for disk in dead)
     result = f"{subject}. Abandoning it loses {_losses(lost) or 'no object'}"
-    if not options.yes and not confirm(f"{result}. Abandon it?", f"{result}: confirm with --yes"):
+    is_confirmed = options.yes or confirm(f"{result}. Abandon it?", f"{result}: confirm with --yes")
+    if not is_confirmed:
         print_error("canceled; no disk was forgotten")
         return FOUND
-    forget_missing(root, ids, disks, missing)
+
+    forget_missing(root, dead_ids, disks, missing)
     await _record(options, lost)
     _print_end(options, root, dead, lost, _next_steps(options, lost))
     return DONE
@@ -129,15 +136,17 @@ def _check_missing(options: Namespace, dead: Sequence[ListedDisk], missing: Coll
 def _remaining(root: Path, disks: Sequence[ListedDisk], missing: Collection[str]) -> list[Path]:
     """The present disks that may have files, in the direction in which files move."""
     present = [disk for disk in disks[1:] if disk.id not in missing]
-    draining, active = (
-        [Path(disk.path) for disk in present if disk.state == state] for state in ("draining", "active")
-    )
+    draining = [Path(disk.path) for disk in present if disk.state == "draining"]
+    active = [Path(disk.path) for disk in present if disk.state == "active"]
     return [*draining, root, *active]
 
 
 async def _record(options: Namespace, lost: LostObjects) -> None:
-    """Record the first objects as problems. With one too many, it says that there are more."""
-    if not (blobs := sorted({holder.blob for holder in islice(lost, MAX_RECORDS + 1)})):
+    """Record the first lost objects as problems."""
+    # One object more than the limit makes the record report that there are more.
+    first_lost = islice(lost, MAX_RECORDS + 1)
+    blobs = sorted({holder.blob for holder in first_lost})
+    if not blobs:
         return
     try:
         async with options.open_store(shared=True) as services:
@@ -150,8 +159,12 @@ def _losses(lost: LostObjects) -> str:
     """A text such as ``3 objects and parts of 1 unfinished upload``. It is empty if nothing is lost."""
     objects = lost.count(uploads=False)
     uploads = lost.count(uploads=True)
-    texts = (counted(objects, "object"), f"parts of {counted(uploads, 'unfinished upload')}")
-    return " and ".join(text for text, number in zip(texts, (objects, uploads), strict=True) if number)
+    texts = []
+    if objects:
+        texts.append(counted(objects, "object"))
+    if uploads:
+        texts.append(f"parts of {counted(uploads, 'unfinished upload')}")
+    return " and ".join(texts)
 
 
 def _print_lost(holder: Holder, *, as_json: bool) -> None:

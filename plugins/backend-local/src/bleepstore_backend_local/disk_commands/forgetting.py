@@ -32,7 +32,7 @@ def fault_of(root: Path, disk: ListedDisk) -> str:
 def missing_disks(root: Path, disks: Sequence[ListedDisk]) -> dict[str, str]:
     """The faults of the missing disks that may have files, by id. Raises OSError, BackendFailed."""
     faults = {disk.id: fault_of(root, disk) for disk in disks[1:] if disk.state != "drained"}
-    return {disk: fault for disk, fault in faults.items() if fault}
+    return {disk_id: fault for disk_id, fault in faults.items() if fault}
 
 
 def forget_if_empty(root: Path, disk_id: str) -> bool:
@@ -40,31 +40,41 @@ def forget_if_empty(root: Path, disk_id: str) -> bool:
     with locked_list(root) as disks:
         disk = next((disk for disk in disks if disk.id == disk_id), None)
         if disk is None:
-            return True
+            return True  # another command has already forgotten it
+
         is_present = not fault_of(root, disk)
-        if not (_is_empty(root, disks, disk) if is_present else disk.state == "drained"):
+        if is_present and not _is_empty(root, disks, disk):
             return False
+        # A missing disk cannot be searched. Only a finished drain proves that it has no files.
+        if not is_present and disk.state != "drained":
+            return False
+
+        # Change the list first: a listed disk without its mark counts as missing.
         save_disks(root, [other for other in disks if other is not disk])
         if is_present:
-            with contextlib.suppress(OSError):  # with its mark, only this store can use the folder again
+            # After an error the mark may stay, which only keeps other stores from using the folder.
+            with contextlib.suppress(OSError):
                 in_time(_clear, disk.path)
     return True
 
 
 def _is_empty(root: Path, disks: Sequence[ListedDisk], disk: ListedDisk) -> bool:
     """Whether a disk is present and has no files. If so, it gets no new files from now on."""
+    # The mark is checked after the last search, because a disk that was just unmounted looks empty.
     if in_time(has_files, disk.path):
         return False
     if disk.state != "active":
         return not fault_of(root, disk)
-    # A write reads the list after it has created its file. So it is either seen now, or goes elsewhere.
+
+    # Stop new writes, and search again. A write reads the list after it has created its file. So either the
+    # second search finds that file, or the write continues on another disk.
     write_list(root, [replace(disk, state="draining") if other is disk else other for other in disks])
     is_empty = False
     try:
         is_empty = not in_time(has_files, disk.path) and not fault_of(root, disk)
     finally:
         if not is_empty:
-            write_list(root, disks)
+            write_list(root, disks)  # the disk is active again
     return is_empty
 
 
@@ -72,7 +82,8 @@ def _clear(folder: Path) -> None:
     """Remove the mark and the empty folders. Files that ``scrub`` has set aside stay."""
     (folder / STAMP).unlink(missing_ok=True)
     (folder / MARK).unlink()
-    for name in (*(f"blobs/{ending:02x}" for ending in ENDINGS), "blobs", "tmp", "quarantine", "trash"):
+    blob_folders = [f"blobs/{ending:02x}" for ending in ENDINGS]
+    for name in (*blob_folders, "blobs", "tmp", "quarantine", "trash"):
         with contextlib.suppress(OSError):
             remove_empty_folder(folder / name)
     sync_folder(folder)

@@ -89,5 +89,5 @@ def _state(disk: DiskStatus, disks: Sequence[DiskStatus]) -> str:
         text += f", {int(disk.progress * 100)}% done"
     if disk.write_fault:
         text += f", but {disk.write_fault}"
-    first = next((one for one in disks if one.size and one.file_system == disk.file_system), disk)
+    first = next((other for other in disks if other.size and other.file_system == disk.file_system), disk)
     return text if first is disk or not disk.size else f"{text} (same file system as {first.path})"

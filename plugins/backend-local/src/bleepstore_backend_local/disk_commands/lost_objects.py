@@ -74,7 +74,8 @@ class LossSearch:
                 unchecked.append(blob)
             if len(unchecked) >= LOOKUPS:
                 suspects += await self._absent(unchecked)
-                self.checked, unchecked = self.checked + len(unchecked), []
+                self.checked += len(unchecked)
+                unchecked = []
             if len(suspects) >= BATCH:
                 await self._confirm(suspects)
                 suspects = []
@@ -110,14 +111,15 @@ class LossSearch:
         async def ask() -> None:
             for blob in waiting:
                 try:
-                    await (await storage.open(blob, 0, 0)).close()
+                    reader = await storage.open(blob, 0, 0)
+                    await reader.close()
                 except StorageFault:
                     absent.append(blob)
 
         await asyncio.gather(*(ask() for _ in range(AT_ONCE)))
         try:
             if absent:
-                await storage.in_flight()  # all nodes must answer it
+                await storage.in_flight()  # called only because it fails unless all nodes answer
         except Unavailable as fault:
             raise CommandFailed(
                 f"some files are not on any reachable node, and another node may have them ({fault}): start "

@@ -31,7 +31,7 @@ def add_disk_argument(parser: ArgumentParser, text: str) -> None:
 
 def disk_path(text: str) -> Path:
     """The absolute path in an argument. Raises CommandFailed."""
-    if not text:  # an unset variable of a script is not the current folder
+    if not text:  # an unset variable in a script must not select the current folder
         raise CommandFailed("DISK is empty: specify the disk's folder")
     return absolute(text)
 

@@ -64,7 +64,10 @@ class DiskFile(LocalStaged):
 
     async def resume(self, keep_free: int) -> None:
         """Continue after SpaceKept, with a lower limit."""
-        piece, self.refused, self._running, self.keep_free = self.refused, b"", None, keep_free
+        piece = self.refused
+        self.refused = b""
+        self._running = None  # otherwise the next write raises the same error
+        self.keep_free = keep_free
         await self.write(piece)
 
     async def _finish(self) -> None:
@@ -114,13 +117,15 @@ class DiskFile(LocalStaged):
             raise DiskRetired(f"the disk {disk.root} accepts no new files")  # see FurtherDisk.create
         needed = space_for(self._size or 0)
         free = self._require(needed)
-        if self._size and free < SCARCE * needed and allocate(self._file, needed):
+        is_space_scarce = free < SCARCE * needed
+        if self._size and is_space_scarce and allocate(self._file, needed):
             self._allocated = needed
             self._require(0)
 
     def _require(self, size: int) -> int:
         """Measure the disk, and return its free bytes. Raises OutOfSpace unless ``size`` bytes fit."""
-        self.space.usage = usage = usage_of(self._file)
+        usage = usage_of(self._file)
+        self.space.usage = usage
         self._measured = self.stored
         if usage.free - size < self.keep_free:
             kind = SpaceKept if self.keep_free else OutOfSpace

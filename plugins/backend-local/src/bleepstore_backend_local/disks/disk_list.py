@@ -53,9 +53,11 @@ def read_small_file(path: str, limit: int = sys.maxsize) -> bytes:
     """
     file = file_calls.open(path, os.O_RDONLY)
     try:
-        content = piece = os.read(file, READ_SIZE)
+        piece = os.read(file, READ_SIZE)
+        content = piece
         while len(piece) == READ_SIZE and len(content) < limit:
-            content += (piece := os.read(file, READ_SIZE))
+            piece = os.read(file, READ_SIZE)
+            content += piece
         return content
     finally:
         os.close(file)

@@ -74,10 +74,10 @@ def why_missing(folder: Path | str, expected: Mark) -> str:
 def has_other_owner(mark: Mark, root: Path | str) -> bool:
     """Whether another ``root_dir`` lists the disk. If it does not, ``root_dir`` was only moved."""
     try:
-        return not Path(mark.root).samefile(root) and any(
-            disk.id == mark.disk for disk in read_list(mark.root)
-        )
+        if Path(mark.root).samefile(root):
+            return False
+        return any(disk.id == mark.disk for disk in read_list(mark.root))
     except (FileNotFoundError, NotADirectoryError):
         return False
     except (OSError, BackendFailed):
-        return True
+        return True  # its list cannot be read, so it may have the disk

@@ -76,13 +76,12 @@ class Chooser:
     def _usual_choice(self) -> Choice | None:
         now = monotonic()
         promised = self._promised()
-        usual = [
-            (choice, usage)
-            for choice, usage in self._with_free_space()
-            if choice.space.avoided_until <= now
-            and not choice.space.write_fault
-            and usage.free - promised.get(usage.file_system, 0) - choice.keep_free >= self._needed
-        ]
+        usual = []
+        for choice, usage in self._with_free_space():
+            is_healthy = choice.space.avoided_until <= now and not choice.space.write_fault
+            available = usage.free - promised.get(usage.file_system, 0) - choice.keep_free
+            if is_healthy and available >= self._needed:
+                usual.append((choice, usage))
         return _least_full(usual, promised)
 
     async def _choice_after_measuring(self) -> Choice | None:
@@ -101,17 +100,19 @@ class Chooser:
     def _last_choice(self) -> Choice | None:
         """Running writes may fail, and an avoided disk may work again. The database's space comes last."""
         promised = self._promised()
-        return _least_full(self._with_free_space(), promised) or _least_full(
-            self._with_free_space(is_last=True), promised
-        )
+        choice = _least_full(self._with_free_space(), promised)
+        return choice or _least_full(self._with_free_space(is_last=True), promised)
 
     def _with_free_space(self, *, is_last: bool = False) -> list[tuple[Choice, Usage]]:
-        choices = [
-            (Choice(space, self._keep_free(usage, is_last=is_last)), usage)
-            for space in self._allowed
-            if (usage := space.usage) and usage.has_inodes and not space.obstacle
-        ]
-        return [(choice, usage) for choice, usage in choices if usage.free - choice.keep_free >= self._needed]
+        choices = []
+        for space in self._allowed:
+            usage = space.usage
+            if usage is None or not usage.has_inodes or space.obstacle:
+                continue
+            keep_free = self._keep_free(usage, is_last=is_last)
+            if usage.free - keep_free >= self._needed:
+                choices.append((Choice(space, keep_free), usage))
+        return choices
 
     def _keep_free(self, usage: Usage, *, is_last: bool) -> int:
         kept = self._for_database(usage, is_last=is_last and not self._is_move)

@@ -109,7 +109,8 @@ class DiskSet:
     def _disk(self, listed: ListedDisk) -> FurtherDisk:
         key = listed.id, listed.path
         if key not in self._known:
-            self._known[key] = disk = FurtherDisk(listed, self.first, self._store_id)
+            disk = FurtherDisk(listed, self.first, self._store_id)
+            self._known[key] = disk
             self._probes[disk] = DiskProbe(disk)
         self._known[key].state = listed.state
         return self._known[key]
@@ -131,19 +132,20 @@ class DiskSet:
                     return await self.first.open_file(blob, start, length)
             with contextlib.suppress(StorageFault):
                 return await self._open_quickly(blob, start, length)
-        searched = -1
+        searched_version = -1
         while True:
             version = self.version
             try:
                 return await self._open_with_checks(blob, start, length, from_disk=from_disk)
             except StorageFault:
                 self.refresh()
-                may_have_moved = searched != version and any(
-                    disk.state == "draining" for disk in self.further
-                )
+                # A moving file can pass the search. So search again whenever the list has changed, and
+                # once more while a disk is draining.
+                is_first_search = searched_version != version
+                may_have_moved = is_first_search and any(disk.state == "draining" for disk in self.further)
                 if version == self.version and not may_have_moved:
                     raise
-                searched = version
+                searched_version = version
 
     async def _open_with_checks(
         self, blob: Blob, start: int, length: int | None, *, from_disk: bool
@@ -152,7 +154,8 @@ class DiskSet:
             return await self.first.open_file(blob, start, length, from_disk=from_disk)
         except StorageFault as fault:
             search = FileSearch(lambda disk: disk.begin_open(blob, start, length, from_disk=from_disk), fault)
-        return (await search.run(self.further))[1]
+        _, reader = await search.run(self.further)
+        return reader
 
     async def _open_quickly(self, blob: Blob, start: int, length: int | None) -> LocalReader:
         """Ask the further disks, the likely one first. Its StorageFault proves nothing."""
@@ -192,7 +195,9 @@ class DiskSet:
 
         ``changes``: whether ``work`` changes the disk.
         """
-        return await self.each(lambda disk: (disk.change if changes else disk.call)(work, disk))
+        if changes:
+            return await self.each(lambda disk: disk.change(work, disk))
+        return await self.each(lambda disk: disk.call(work, disk))
 
     async def each(self, step: Callable[[BlobFolder], Awaitable[T]]) -> tuple[list[T], list[StorageFault]]:
         """Await ``step`` for each disk, in the direction in which files move, and otherwise concurrently.
@@ -234,7 +239,8 @@ class DiskSet:
         It does nothing if no file was written since the last call, so that idle disks can spin down.
         """
         with faults(self.first.root):
-            before, self._written_at = self._written_at, self.first.journal.last_change()
+            before = self._written_at
+            self._written_at = self.first.journal.last_change()
         writable = {status.path for status in statuses if not (status.fault or status.write_fault)}
         for disk in self.active():
             if str(absolute(disk.root)) in writable and self._written_at != before:

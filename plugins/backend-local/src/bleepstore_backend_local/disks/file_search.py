@@ -51,10 +51,11 @@ class FileSearch:
     def _ask(self, disk: FurtherDisk) -> bool:
         self._asked.add(disk)
         try:
-            self._openings[disk] = opening = self._begin_open(disk)
+            opening = self._begin_open(disk)
         except Unavailable as error:
             self._fault = max(self._fault, error, key=_importance)
             return False
+        self._openings[disk] = opening
         opening.add_done_callback(partial(self._answered_in_thread, disk))
         return True
 
@@ -87,4 +88,8 @@ class FileSearch:
 
 def _importance(fault: StorageFault) -> int:
     """Rank a fault. An error of the file comes first, then a disk that may have the file."""
-    return 0 if isinstance(fault, BlobMissing) else 1 if isinstance(fault, Unavailable) else 2
+    if isinstance(fault, BlobMissing):
+        return 0
+    if isinstance(fault, Unavailable):
+        return 1
+    return 2

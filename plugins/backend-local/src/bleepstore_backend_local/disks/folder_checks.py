@@ -34,8 +34,10 @@ class FolderRefused(BackendFailed):
 def check_usable(folder: Path) -> None:
     """Check that a folder exists, is writable, and is not part of a store. Raises FolderRefused, OSError."""
     resolved = Path(os.path.realpath(folder))
-    if not (folder / MARK).exists() and (point := unmounted_above(resolved)) is not None:
-        raise FolderRefused(folder, f"{FSTAB} lists a disk for {point}, which is not mounted: mount it")
+    if not (folder / MARK).exists():
+        point = unmounted_above(resolved)
+        if point is not None:
+            raise FolderRefused(folder, f"{FSTAB} lists a disk for {point}, which is not mounted: mount it")
     if not folder.exists():
         raise FolderRefused(folder, "does not exist: mount the disk, or create the folder on it")
     if not folder.is_dir():
@@ -73,8 +75,10 @@ def check_empty(folder: Path) -> None:
             folder, f"has files in blobs/ or tmp/, but no file {MARK}: choose an empty folder"
         )
     for entry in content_of(folder):
-        is_own = entry.name in {"blobs", "tmp", *SET_ASIDE} and entry.is_dir() and not entry.is_symlink()
-        if not (is_own or entry.name.startswith(f"{MARK}-")):
+        has_known_name = entry.name in {"blobs", "tmp", *SET_ASIDE}
+        is_own_folder = has_known_name and entry.is_dir() and not entry.is_symlink()
+        is_own_file = entry.name.startswith(f"{MARK}-")  # a stamp, or an unfinished mark
+        if not (is_own_folder or is_own_file):
             raise FolderRefused(
                 folder,
                 f"is not empty (it contains {entry.name}): create a subfolder, such as "
@@ -90,7 +94,12 @@ def has_files(folder: Path) -> bool:
 def _has_file(folder: Path | str) -> bool:
     try:
         with os.scandir(folder) as entries:
-            content = (entry for entry in entries if not is_system_entry(entry))
-            return any(not entry.is_dir(follow_symlinks=False) or _has_file(entry.path) for entry in content)
+            for entry in entries:
+                if is_system_entry(entry):
+                    continue
+                is_folder = entry.is_dir(follow_symlinks=False)
+                if not is_folder or _has_file(entry.path):
+                    return True
     except (FileNotFoundError, NotADirectoryError):
         return False
+    return False

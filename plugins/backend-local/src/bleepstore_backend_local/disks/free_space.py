@@ -102,8 +102,10 @@ class DiskSpace:
     @property
     def obstacle(self) -> str:
         """Why no write must be tried now, such as "is read-only". Empty if one may succeed."""
-        if isinstance(disk := self.disk, FurtherDisk) and (reason := disk.fault or disk.write_fault):
-            return reason
+        if isinstance(self.disk, FurtherDisk):
+            reason = self.disk.fault or self.disk.write_fault
+            if reason:
+                return reason
         return "is read-only" if self.usage and self.usage.is_read_only else ""
 
     def measure(self) -> asyncio.Task[None]:
@@ -125,8 +127,11 @@ class DiskSpace:
         with contextlib.suppress(OSError, StorageFault, RuntimeError):  # the last: the server is stopping
             usage = await self.disk.call(usage_of, self.disk.root)
         self.usage = usage
-        if usage and self.write_fault and (trial := self.begin_trial_write()):
-            await trial  # so the disk leaves the list of problems, even if no write chooses it
+        if usage and self.write_fault:
+            # A test write clears the disk's problem, even if no upload chooses the disk.
+            trial = self.begin_trial_write()
+            if trial is not None:
+                await trial
 
     def begin_trial_write(self) -> asyncio.Task[None] | None:
         """Update ``write_fault`` in the background, unless the disk has just failed or is known to fail."""

@@ -104,7 +104,8 @@ class FurtherDisk(BlobFolder):
 
     def _log_change(self) -> None:
         with self._log_lock:
-            before, self._logged = self._logged, self.fault or self.write_fault
+            before = self._logged
+            self._logged = self.fault or self.write_fault
             if self._logged == before or self.state == "drained":
                 return
             if self.fault:
@@ -199,14 +200,20 @@ class FurtherDisk(BlobFolder):
 
     async def delete_file(self, name: str) -> None:
         # Look for the file first: on a disk that is frozen or read-only, each unlink fails.
-        if await self.call(self._has_file, name):
-            with contextlib.suppress(TimeoutError):  # if the disk hangs, the removal finds that out
-                async with asyncio.timeout(0 if self.write_fault else self.disk_timeout):
-                    await self.remover.wait_for_backlog()
-            try:
-                await self.change(self.remove, name)
-            except BackendFailed as error:
-                raise DiskMissing(self.root, f"cannot be written ({error.__notes__[0]})") from error
+        if not await self.call(self._has_file, name):
+            return
+
+        # The wait is limited, because the backlog of a disk that hangs never ends. The removal reports that.
+        timeout = 0 if self.write_fault else self.disk_timeout
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout):
+                await self.remover.wait_for_backlog()
+
+        try:
+            await self.change(self.remove, name)
+        except BackendFailed as error:
+            cause = error.__notes__[0]
+            raise DiskMissing(self.root, f"cannot be written ({cause})") from error
 
     def _has_file(self, name: str) -> bool:
         for path in (self.temporary(name), self.path(name)):  # in the order in which a write renames it
@@ -274,7 +281,9 @@ class FurtherDisk(BlobFolder):
         self.check_mark()
         file = super().create(path)
         try:
-            if not any(disk.id == self.id and disk.state == "active" for disk in read_list(self._mark.root)):
+            listed = read_list(self._mark.root)
+            is_active = any(disk.id == self.id and disk.state == "active" for disk in listed)
+            if not is_active:
                 raise DiskRetired(f"the disk {self.root} accepts no new files")
         except BaseException:
             os.close(file)

@@ -36,8 +36,11 @@ def identity(root: Path) -> tuple[str, int]:
 
 def intact_list(root: Path) -> Sequence[ListedDisk] | None:
     """The disks, or ``None`` if the list is lost or damaged. Raises OSError, BackendFailed."""
-    if (text := read_text(root)) is None:
-        return ONLY_FIRST if identity(root)[1] == ONE_DISK else None
+    text = read_text(root)
+    if text is None:
+        # Only a store with one disk needs no list.
+        _, version = identity(root)
+        return ONLY_FIRST if version == ONE_DISK else None
     try:
         return parse(root, text)
     except BackendFailed:
@@ -55,8 +58,9 @@ def known_disks(root: Path) -> dict[str, str]:
 def record_disks(root: Path, paths: dict[str, str]) -> None:
     """Add entries to the record, or change them. Call it under the lock of the list. Raises OSError."""
     known = known_disks(root)
-    if known | paths != known:
-        replace_in_root(root / RECORD, json.dumps(known | paths) + "\n")
+    updated = known | paths
+    if updated != known:
+        replace_in_root(root / RECORD, json.dumps(updated) + "\n")
 
 
 def save_disks(root: Path, disks: Sequence[ListedDisk]) -> None:
@@ -67,16 +71,29 @@ def save_disks(root: Path, disks: Sequence[ListedDisk]) -> None:
     """
     store, version = identity(root)
     paths = {disk.id: disk.path for disk in disks[1:]}
+    needs_list = tuple(disks) != ONLY_FIRST
+
+    # New disks enter the record before the list, so that a rebuilt list cannot miss them.
     record_disks(root, paths)
-    if version == ONE_DISK and tuple(disks) != ONLY_FIRST:
+
+    if version == ONE_DISK and needs_list:
+        # Format 2 does not open without a list. But that list must not have a further disk yet, because older
+        # releases still open format 1, and would miss the files of that disk.
         write_list(root, ONLY_FIRST)
         replace_in_root(root / STORE_ID, id_line(store, SEVERAL_DISKS))
-    if tuple(intact_list(root) or ()) != tuple(disks):
+
+    current = intact_list(root)
+    if current is None or tuple(current) != tuple(disks):
         write_list(root, disks)
-    record_disks(root, dict.fromkeys(known_disks(root), "") | paths)
+
+    # Forgotten disks stay in the record, but lose their paths.
+    without_paths = dict.fromkeys(known_disks(root), "")
+    record_disks(root, without_paths | paths)
     for forgotten in known_disks(root).keys() - paths.keys():
         clear_progress(root, forgotten)
-    if tuple(disks) == ONLY_FIRST:
+
+    if not needs_list:
+        # Return to format 1 before the list is deleted, because format 2 does not open without it.
         if version != ONE_DISK:
             replace_in_root(root / STORE_ID, id_line(store, ONE_DISK))
         (root / DISK_LIST).unlink(missing_ok=True)

@@ -21,12 +21,13 @@ def update_mark(root: Path, store: str, disk: ListedDisk) -> None:
     Errors are ignored: a disk that is missing or full gets the path at a later start.
     """
     expected = Mark(store=store, disk=disk.id, root=str(absolute(root)))
+    if disk.state == "drained":
+        return
+
     with contextlib.suppress(OSError, ValueError):
-        if (
-            disk.state != "drained"
-            and read_mark(disk.path) != expected
-            and not why_missing(disk.path, expected)
-        ):
+        is_outdated = read_mark(disk.path) != expected
+        # Never write to an empty mount point, or to a disk of another store or copy.
+        if is_outdated and not why_missing(disk.path, expected):
             write_mark(Path(disk.path), expected)
 
 

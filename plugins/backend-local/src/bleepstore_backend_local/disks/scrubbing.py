@@ -40,6 +40,7 @@ def _absolute(disk: BlobFolder) -> str:
 
 
 def _raise_errors(failures: Sequence[StorageFault]) -> None:
+    """Raise the first fault, but ignore those that only mean that a disk is unavailable."""
     for fault in failures:
         if not isinstance(fault, Unavailable):
             raise fault
@@ -59,11 +60,16 @@ async def verify(disks: DiskSet, blob: Blob) -> Sequence[BlobFolder]:
         if bad:
             disks.damaged.add(blob.name)
         _raise_errors(bad)
-        if None in results:
-            return [disk for disk, fault in zip(holding, results, strict=True) if fault is None]
+
+        intact = [disk for disk, fault in zip(holding, results, strict=True) if fault is None]
+        if intact:
+            return intact
         if bad:
             raise bad[0]
-        if (await find_copies(disks, blob.name)).disks == holding:  # it has not moved, but is a broken link
+
+        # No copy could be opened. If the file has moved, try again. Otherwise it is a broken link.
+        current = await find_copies(disks, blob.name)
+        if current.disks == holding:
             raise BlobMissing(blob.name)
 
 
@@ -72,19 +78,20 @@ async def set_aside(disks: DiskSet, name: str, where: Aside) -> str | None:
 
     Intact copies stay if there is a damaged one, or if :func:`verify` found one that is gone by now.
     """
-    chosen: Sequence[BlobFolder] | None = None
+    bad_disks: list[BlobFolder] = []
+    keeps_intact_copies = False
     if where is Aside.QUARANTINE and is_name(name.encode()):
-        bad = [disk for disk in (await find_copies(disks, name)).disks if await _is_bad(disk, name)]
-        chosen = bad if bad or name in disks.damaged else None
+        copies = await find_copies(disks, name)
+        bad_disks = [disk for disk in copies.disks if await _is_bad(disk, name)]
+        keeps_intact_copies = bool(bad_disks) or name in disks.damaged
         disks.damaged.discard(name)
 
     def move(disk: BlobFolder) -> str | None:
         folder = _absolute(disk)
-        if chosen is not None and disk not in chosen:
+        if keeps_intact_copies and disk not in bad_disks:
             return None
-        moved = inventory.set_aside(
-            Path(folder), name.removeprefix(f"{folder}/"), where, durable=disk.durable
-        )
+        name_on_disk = name.removeprefix(f"{folder}/")
+        moved = inventory.set_aside(Path(folder), name_on_disk, where, durable=disk.durable)
         return None if moved is None else f"{folder}/{moved}"
 
     places, failures = await disks.visit(move, changes=True)
@@ -97,8 +104,8 @@ async def _is_bad(disk: BlobFolder, name: str) -> bool:
     fault: StorageFault | None
     try:
         with faults(name, absent=BlobMissing):
-            length = (await disk.call(os.lstat, disk.path(name))).st_size
-        fault = await fault_of_copy(disk, Blob(name=name, size=data_size(length)))
+            status = await disk.call(os.lstat, disk.path(name))
+        fault = await fault_of_copy(disk, Blob(name=name, size=data_size(status.st_size)))
     except StorageFault as error:
         fault = error
     return fault is not None and not isinstance(fault, BlobMissing | DiskMissing)

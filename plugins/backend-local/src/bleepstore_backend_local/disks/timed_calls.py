@@ -28,7 +28,8 @@ def in_time(work: Callable[[Path], T], folder: Path | str) -> T:
             result.set_exception(error)
 
     threading.Thread(target=call, name="bleepstore-disk", daemon=True).start()
-    if not wait([result], timeout := TIMEOUT.get()).done:
+    timeout = TIMEOUT.get()
+    if not wait([result], timeout).done:
         reason = f"does not respond within {timeout:g} s (storage.local.disk_timeout)"
         raise TimeoutError(errno.ETIMEDOUT, reason, str(folder))
     return result.result()

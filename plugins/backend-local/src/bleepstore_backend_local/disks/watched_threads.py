@@ -115,9 +115,10 @@ class WatchedThreads:
 
     def _run(self, call: _Call) -> None:
         with self._lock:
-            work, call.work = call.work, None
+            work = call.work
+            call.work = None
             if work is None:
-                return
+                return  # the watchdog gave up on the call while it waited
             self._waiting.remove(call)
             self._running.add(call)
         try:
@@ -150,8 +151,8 @@ class WatchedThreads:
 
     def _watch(self) -> None:
         """Find out whether the disk hangs, as long as there are calls."""
-        seen = (0, 0)
-        silent = 0
+        last_activity = (0, 0)
+        silent_ticks = 0
         while True:
             is_closed = self._closed.wait(self._tick)
             progress = self._progress()
@@ -161,17 +162,23 @@ class WatchedThreads:
                     return
                 for call in self._running:
                     call.ticks += 1
-                before, seen = seen, (progress, self._slow_answers)
-                silent = silent + 1 if seen == before else 0
-                oldest = max((call.ticks for call in self._running), default=0)
-                if (oldest > TICKS and silent >= TICKS) or oldest > TICKS * MAX_TIMEOUTS:
+                activity = (progress, self._slow_answers)
+                silent_ticks = silent_ticks + 1 if activity == last_activity else 0
+                last_activity = activity
+
+                longest_call = max((call.ticks for call in self._running), default=0)
+                is_stalled = longest_call > TICKS and silent_ticks >= TICKS
+                is_too_slow = longest_call > TICKS * MAX_TIMEOUTS
+                if is_stalled or is_too_slow:
                     self._give_up()
 
     def _give_up(self) -> None:
         self._set_hangs(hangs=True)
-        waiting, self._waiting = self._waiting, set()
+        waiting = self._waiting
+        self._waiting = set()
         for call in waiting:
-            work, call.work = call.work, None  # frees the data of a write
+            work = call.work
+            call.work = None  # frees the data of a write
             if call.is_required and work is not None:
                 self._postponed.append(work)
         for call in (*self._running, *waiting):

@@ -116,7 +116,8 @@ class MovableBlob(StagedBlob):
         usage = file.space.usage
         if not (isinstance(fault, SpaceKept) and file.stored and usage):
             return False
-        if file.keep_free <= (least := least_for_database(usage.size)):
+        least = least_for_database(usage.size)
+        if file.keep_free <= least:
             return False
         with contextlib.suppress(DiskRefused):
             await file.resume(least)
@@ -124,10 +125,14 @@ class MovableBlob(StagedBlob):
 
     async def _next_file(self, size: int, source: DiskFile | None = None) -> DiskFile:
         excluded = [disk for disk, attempts in self._attempts.items() if attempts >= MAX_ATTEMPTS]
+        if source is not None:
+            excluded.append(source.space.disk)
+
         self._disks.refresh()
-        chooser = Chooser(self._disks, size, [*excluded, source.space.disk] if source else excluded)
-        self._files.append(DiskFile(await chooser.choose(), self.name, self._size, self._label))
-        return self._files[-1]
+        choice = await Chooser(self._disks, size, excluded).choose()
+        file = DiskFile(choice, self.name, self._size, self._label)
+        self._files.append(file)
+        return file
 
     async def _give_up(self, file: DiskFile, fault: StorageFault) -> None:
         self._note(file, fault)

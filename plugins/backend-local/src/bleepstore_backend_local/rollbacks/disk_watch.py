@@ -53,7 +53,8 @@ class DiskWatch:
         self._seen: dict[str, Stamp] = {}
         self._stamped_writes: object = None
         """The state of the journals when the stamps were last raised."""
-        self._are_all_stamped = self._is_closed = False
+        self._are_all_stamped = False
+        self._is_closed = False
         self._missing: Collection[str] = ()
         self._unwritable: Collection[str] = ()
         """The ids of such disks at the last check."""
@@ -84,7 +85,8 @@ class DiskWatch:
         paths = {id: os.path.abspath(disk.root) for id, disk in disks.items()}  # noqa: PTH100, ASYNC240
         ids = {path: id for id, path in paths.items()}
         listed = [(ids[status.path], status) for status in statuses if status.path in ids]
-        self._missing = missing = [id for id, status in listed if status.fault]
+        missing = [id for id, status in listed if status.fault]
+        self._missing = missing
         self._unwritable = [id for id, status in listed if status.write_fault]
         for id in missing:
             self._suspect(id)
@@ -116,10 +118,12 @@ class DiskWatch:
             deadline = min(deadline, self._search_began + PATIENCE)
             await asyncio.wait([self._searching], timeout=max(0, deadline - monotonic()))
 
-    def _suspect(self, id: str | None, *, is_older: bool = False) -> None:
-        """Search again from the beginning. With an id, that disk is a problem until the search has ended."""
-        if id is not None:
-            self._record.unchecked[id] = is_older or self._record.unchecked.get(id, False)
+    def _suspect(self, id: str, *, is_older: bool = False) -> None:
+        """Report a disk as a problem until a new search for lost files has ended."""
+        self._record.unchecked[id] = is_older or self._record.unchecked.get(id, False)
+        self._restart_search()
+
+    def _restart_search(self) -> None:
         self._is_search_due = True
         if self._searching is not None:
             self._searching.cancel()
@@ -137,13 +141,16 @@ class DiskWatch:
             if id in record.stamps and stamp.number > issued:
                 self._services.problems.record(_older_metadata_problem(self._directory, disks[id].root))
             self._compare(id, stamp, is_newer=stamp.number > issued)
-        if self._is_search_due and len(read) == len(disks) and not self._is_closed:
+
+        have_all_answered = len(read) == len(disks)
+        if self._is_search_due and have_all_answered and not self._is_closed:
             await self._begin_search()
         try:
             writes = await self._store.call(self._journal_state)
             if writes != self._stamped_writes:
                 self._are_all_stamped = False
-                stamped = await self._raise({id: disks[id] for id in read if id not in self._unwritable})
+                writable = {id: disks[id] for id in read if id not in self._unwritable}
+                stamped = await self._raise(writable)
                 self._stamped_writes = writes
                 self._are_all_stamped = stamped == len(disks)
             await self._save()
@@ -165,17 +172,17 @@ class DiskWatch:
 
     def _compare(self, id: str, stamp: Stamp, *, is_newer: bool) -> None:
         record = self._record
+        was_replaced = id in self._seen and stamp != self._seen[id]
         if stamp.number < record.stamps.get(id, 0):
             self._suspect(id, is_older=True)
-        elif is_newer or id not in record.stamps or stamp != self._seen.get(id, stamp):
-            self._suspect(None)
+        elif is_newer or id not in record.stamps or was_replaced:
+            self._restart_search()
         if stamp.number != record.stamps.get(id):
             self._stamped_writes = None
-        record.stamps[id], record.issued, self._seen[id] = (
-            stamp.number,
-            max(record.issued, stamp.number),
-            stamp,
-        )
+
+        record.stamps[id] = stamp.number
+        record.issued = max(record.issued, stamp.number)
+        self._seen[id] = stamp
 
     def _journal_state(self) -> object:
         """A value that changes when any process writes or moves a file. Raises OSError."""
@@ -183,7 +190,9 @@ class DiskWatch:
 
     async def _raise(self, disks: dict[str, BlobFolder]) -> int:
         """Write the next stamp to the disks, and return how many have it. Raises OSError."""
-        self._record.issued = number = self._record.issued + 1
+        number = self._record.issued + 1
+        # Record the number first. A disk with a higher stamp than the record means that metadata was lost.
+        self._record.issued = number
         await self._save()
 
         async def write(id: str, disk: BlobFolder) -> bool:
@@ -200,7 +209,8 @@ class DiskWatch:
 
     async def _save(self) -> None:
         """Save the record if it has changed. Raises OSError."""
-        if (content := self._record.encode()) != self._saved:
+        content = self._record.encode()
+        if content != self._saved:
             await asyncio.to_thread(save_record, self._directory, content)
             self._saved = content
 
@@ -275,7 +285,8 @@ class _LostFileSearch:
             raise failures[0]
         for blob in absent:
             try:
-                await (await self._store.open(blob, 0, 0)).close()
+                reader = await self._store.open(blob, 0, 0)
+                await reader.close()
             except StorageFault as fault:
                 # A bad sector is a plain DiskUnavailable. A missing disk raises a subclass.
                 if isinstance(fault, Unavailable) and type(fault) is not DiskUnavailable:
@@ -285,10 +296,14 @@ class _LostFileSearch:
 
     async def _record(self) -> None:
         # A file that was deleted with its object has no row by now, so it is not recorded.
-        lost, self._lost = self._lost, []
-        if lost and (database := self._store.database) is not None:
-            known = (await RecordedDamage.of(self._services, database)).blobs  # their texts may name a cause
-            lost = [name for name in lost if name not in known]
+        lost = self._lost
+        self._lost = []
+        database = self._store.database
+        if lost and database is not None:
+            # Keep the existing records, because their texts may name a cause.
+            damage = await RecordedDamage.of(self._services, database)
+            recorded = damage.blobs
+            lost = [name for name in lost if name not in recorded]
         if lost:
             await record_damaged_blobs(self._services, lost, "its file is missing or damaged")
 

@@ -43,9 +43,14 @@ def _list_folder(root: str, folder: str) -> Listing:
                     continue
                 is_blob = is_name(os.fsencode(entry.name)) and entry.name.endswith(ending)
                 is_folder = entry.is_dir(follow_symlinks=False)
-                (listing.blobs if is_blob and not is_folder else listing.others).append(entry.name)
+                if is_blob and not is_folder:
+                    listing.blobs.append(entry.name)
+                else:
+                    listing.others.append(entry.name)
     except FileNotFoundError:
-        if not ending or ending in os.listdir(f"{root}/blobs"):  # noqa: PTH208 - the disk was away for a moment
+        # Only a folder in blobs/ may be absent. If it exists now, the disk was unmounted for a moment, and
+        # the folder must not count as empty.
+        if not ending or ending in os.listdir(f"{root}/blobs"):  # noqa: PTH208 - only names are needed
             raise
     return listing
 

@@ -111,7 +111,8 @@ class Drain:
                     await self._count()
                     is_counted = True
                 await self._move_files()
-                if not self._wait_for_remaining() and await self._finish():
+                has_files_left = self._wait_for_remaining()
+                if not has_files_left and await self._finish():
                     return
             except DiskMissing as missing:
                 self._wait(str(missing), MOUNT.format(shlex.quote(missing.path)))
@@ -142,7 +143,8 @@ class Drain:
                     await _wait_for_one(running)
                 if not self._route.is_open():
                     return
-                running[asyncio.create_task(self._move(batch), name=f"move {batch[0].name}")] = len(batch)
+                task = asyncio.create_task(self._move(batch), name=f"move {batch[0].name}")
+                running[task] = len(batch)
         except asyncio.CancelledError:
             for task in running:
                 task.cancel()
@@ -154,7 +156,8 @@ class Drain:
 
     def _may_begin_move(self, running: Collection[int]) -> bool:
         """Whether another move may begin. ``running`` has the number of files of each running move."""
-        return len(running) < (1 if self._pacer.load else PARALLEL_MOVES) and sum(running) < self._batch_files
+        max_moves = 1 if self._pacer.load else PARALLEL_MOVES
+        return len(running) < max_moves and sum(running) < self._batch_files
 
     async def _batches(self) -> AsyncIterator[list[StoredFile]]:
         """The files that are due. A file is alone if it is large or has failed before."""
@@ -167,7 +170,8 @@ class Drain:
                 if bytes_left < 0 or file.name in self._failed:
                     yield [file]
                     continue
-                if len(batch) >= self._batch_files or sum(other.size for other in batch) > bytes_left:
+                is_full = len(batch) >= self._batch_files or sum(other.size for other in batch) > bytes_left
+                if is_full:
                     yield batch
                     batch = []
                 batch.append(file)
@@ -175,8 +179,8 @@ class Drain:
             yield batch
 
     def _is_due(self, file: StoredFile) -> bool:
-        at, error = self._failed.get(file.name, (0.0, ""))
-        if error and time.monotonic() < at + RETRY_FAILED:
+        failed_at, error = self._failed.get(file.name, (0.0, ""))
+        if error and time.monotonic() < failed_at + RETRY_FAILED:
             self._round.failed[file.name] = error
             return False
         return file.size < self._round.too_large
@@ -199,10 +203,14 @@ class Drain:
             left = [file for file in files if file.name not in move.moved]
             failure = error
         else:
-            self.progress.waiting = self.progress.remedy = ""
+            self.progress.waiting = ""
+            self.progress.remedy = ""
             self.progress.is_stuck = False
         self.progress.moved_files += len(move.moved)
-        self._advanced(sum(file.size for file in files if file not in left) - copied)
+
+        # Correct the progress: the pieces of a failed copy do not count, and a file that needed no copy does.
+        finished_bytes = sum(file.size for file in files if file not in left)
+        self._advanced(finished_bytes - copied)
         if failure is not None and len(files) == 1:
             self._note_failure(files[0], failure)
         await self._pacer.pace()
@@ -213,7 +221,7 @@ class Drain:
 
     def _note_failure(self, file: StoredFile, error: Exception) -> None:
         if isinstance(error, DiskMissing) and isinstance(self._disk, FurtherDisk) and self._disk.fault:
-            raise error
+            raise error  # the draining disk itself is missing, so no other file can move either
         if isinstance(error, FileInUse | FileChanged | DiskRetired):
             self._round.in_use += 1
         elif isinstance(error, NoCapacity | DiskMissing):
@@ -244,10 +252,12 @@ class Drain:
         return bool(result.no_capacity or result.in_use or result.failed)
 
     async def _finish(self) -> bool:
-        """Look at ``tmp/`` and then at ``blobs/``: in this order, no write can pass unseen."""
+        """List the disk as drained if it has no blobs. Returns whether it did."""
         listed = _version_of_list(self._root)
         if not self._route.is_open():
             return False
+
+        # A write renames its file from tmp/ to blobs/. In this order, the file is seen in one of them.
         others: list[str] = []
         for folder in ("tmp", *FOLDERS):
             listing = await list_folder(self._disk, folder)
@@ -358,6 +368,6 @@ def _sync_if_present(folder: str) -> None:
 def _described(error: Exception, name: str = "") -> str:
     if not isinstance(error, OSError):
         return str(error)
-    return (
-        f"{error.filename}: {error.strerror}" if error.filename not in (None, name) else str(error.strerror)
-    )
+    if error.filename in (None, name):
+        return str(error.strerror)
+    return f"{error.filename}: {error.strerror}"

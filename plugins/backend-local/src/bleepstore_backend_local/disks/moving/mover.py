@@ -59,7 +59,8 @@ class Mover:
         """Record why no drain runs. Call it while a removal of this process keeps the lock."""
         root = self._disks.first.root
         for disk_id in self._draining():
-            if (progress := read_progress(root, disk_id)).waiting != REMOVAL_HANGS:
+            progress = read_progress(root, disk_id)
+            if progress.waiting != REMOVAL_HANGS:
                 hanging = replace(progress, waiting=REMOVAL_HANGS, remedy=END_REMOVAL)
                 await self._disks.first.change(write_progress, root, disk_id, hanging)
 
@@ -68,7 +69,8 @@ class Mover:
             if disk_id not in self._drains or self._drains[disk_id].done():
                 drain = Drain(Route(self._disks, disk_id), self._pacer)
                 self._drains[disk_id] = asyncio.create_task(drain.run(), name=f"drain {disk_id}")
-        if (self._freeing is None or self._freeing.done()) and self._must_free_space():
+        is_freeing = self._freeing is not None and not self._freeing.done()
+        if not is_freeing and self._must_free_space():
             self._freeing = asyncio.create_task(self._free_space(), name="relief")
         return self._running()
 

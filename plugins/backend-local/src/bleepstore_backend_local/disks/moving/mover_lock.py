@@ -1,4 +1,4 @@
-"""The lock that admits one process to remove a copy of a file because another copy exists."""
+"""The lock that lets only one process remove duplicate copies. Two could each remove a different copy."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ class _Lock:
         self._closing = threading.Lock()
 
     def take(self) -> bool:
-        if self._path in _taken or (folder := lock_folder(self._path)) is None:
+        if self._path in _taken:
+            return False
+        folder = lock_folder(self._path)
+        if folder is None:
             return False
         self._folder = folder
         _taken.add(self._path)
@@ -48,7 +51,8 @@ class _Lock:
 
     def close(self) -> None:
         with self._closing:
-            folder, self._folder = self._folder, -1
+            folder = self._folder
+            self._folder = -1
         if folder >= 0:
             _taken.discard(self._path)
             os.close(folder)
@@ -59,7 +63,7 @@ _CURRENT = ContextVar[_Lock]("mover_lock")
 
 @contextlib.contextmanager
 def mover_lock(root: Path | str) -> Iterator[bool]:
-    """Whether the block, and the tasks that it creates, are the mover. Never waits. Raises OSError."""
+    """Try to take the lock for the block and its tasks, and yield whether that worked. Raises OSError."""
     with contextlib.closing(_Lock(root)) as lock:
         token = _CURRENT.set(lock)
         try:

@@ -51,7 +51,7 @@ class FileChanged(Exception):
 
 
 class TargetFailed(Exception):
-    """An error of the disk to which a file moves. The source may be in order."""
+    """An error of the disk to which a file moves. The source may be intact."""
 
     def __init__(self, disk: BlobFolder, error: OSError) -> None:
         super().__init__(f"the disk {disk.root} cannot store a file ({error.strerror})")
@@ -139,11 +139,14 @@ class OpenFile:
     def _read_trailer(self) -> bool:
         if self.size < FOOTER.size:
             return False
-        self._data_size = size = FOOTER.unpack(os.pread(self._file, FOOTER.size, self.size - FOOTER.size))[0]
+        footer = os.pread(self._file, FOOTER.size, self.size - FOOTER.size)
+        size = FOOTER.unpack(footer)[0]
+        self._data_size = size
         if size + trailer_size(size) != self.size:
             return False
         try:
-            self._sums = read_trailer(os.pread(self._file, trailer_size(size), size), size, self.name)
+            trailer = os.pread(self._file, trailer_size(size), size)
+            self._sums = read_trailer(trailer, size, self.name)
         except Damaged:
             return False
         return True
@@ -168,14 +171,14 @@ class OpenFile:
         self._expect_at(self._path)
 
     def is_published(self) -> bool:
-        """Whether the name still belongs to this file. The answer is also true after a lazy unmount."""
+        """Whether the name still belongs to this file. The answer is right even after a lazy unmount."""
         try:
             return os.path.samestat(os.stat(self.name, dir_fd=self._folder), os.fstat(self._file))
         except FileNotFoundError:
             return False
 
     def remove(self) -> None:
-        """Remove this file, but no other one that has its name by now. Then close it."""
+        """Remove and close this file. If its name belongs to another file by now, that file stays."""
         for path in (self._path, temporary_path(self.disk.root, self.name)):
             if self._is_at(path):
                 self.disk.remover.remove(Path(path))
@@ -192,7 +195,9 @@ class OpenFile:
             raise FileChanged(self.name)
 
     def close(self) -> None:
-        descriptors, self._file, self._folder = (self._file, self._folder), -1, -1
+        descriptors = (self._file, self._folder)
+        self._file = -1
+        self._folder = -1
         self._is_closed = True
         for descriptor in descriptors:
             if descriptor >= 0:
@@ -206,7 +211,7 @@ class Copy(OpenFile):
     def _locked(self, step: Callable[[], T]) -> T:
         try:
             return super()._locked(step)
-        except FileExistsError as error:  # a write of the same blob, or the rest of an interrupted move
+        except FileExistsError as error:  # from a write of the same blob, or left by an interrupted move
             raise FileChanged(self.name) from error
         except OSError as error:
             raise TargetFailed(self.disk, error) from error
@@ -254,7 +259,8 @@ class NewCopy(Copy):
         os.rename(temporary, self._path)  # noqa: PTH104
 
     def close(self) -> None:
-        writing, self._writing = self._writing, -1
+        writing = self._writing
+        self._writing = -1
         if writing >= 0:
             with contextlib.suppress(OSError):
                 os.close(writing)

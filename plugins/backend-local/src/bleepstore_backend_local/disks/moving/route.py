@@ -43,7 +43,7 @@ class Route:
         return self.source is self.disks.first or self.source in self.disks.further
 
     def is_open(self) -> bool:
-        """Whether files may leave the source, by the present list. Raises StorageFault."""
+        """Whether files may leave the source, according to the current list. Raises StorageFault."""
         self.disks.refresh()
         is_draining = any(disk.id == self.id and disk.state == "draining" for disk in self.disks.listed)
         return self.has_source() and (is_draining or self._is_for_database)
@@ -65,7 +65,8 @@ class Route:
     async def target_for(self, size: int, files: int) -> AsyncIterator[BlobFolder]:
         """Choose a disk for files with this total size, and reserve that space during the block."""
         size += (files - 1) * BLOCK
-        space = self.disks.spaces[await self.choose(size)]
+        disk = await self.choose(size)
+        space = self.disks.spaces[disk]
         if files > 1 and space.usage and space.usage.free_inodes < BATCH_INODES:
             raise NoCapacity(f"the disk {space.disk.root} has too few inodes for a batch")
         space.promised += size

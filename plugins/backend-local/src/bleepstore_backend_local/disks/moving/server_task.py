@@ -36,7 +36,10 @@ async def move_files(services: Services, disks: DiskSet) -> None:
 def waiting_drains(disks: DiskSet) -> Iterator[Problem]:
     """The drains that need the operator."""
     for disk in disks.listed:
-        if disk.state == "draining" and (progress := read_progress(disks.first.root, disk.id)).remedy:
+        if disk.state != "draining":
+            continue
+        progress = read_progress(disks.first.root, disk.id)
+        if progress.remedy:
             path = disk.path or str(absolute(disks.first.root))
             text = f"The drain of {path} is waiting: {progress.waiting}."
             yield Problem(
