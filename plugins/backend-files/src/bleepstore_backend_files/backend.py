@@ -130,10 +130,12 @@ class FilesBackend(WatchedBackend):
                 with contextlib.suppress(OSError, StorageFault):
                     folder.mounts.require_inner(name.split("/"))
                     remove_abandoned(folder.root, name.split("/"), self.drafts)
-            while folder.mounts.strays:  # the next scan finds those that stay
+
+            while folder.mounts.strays:  # if a stray is not removed, the next scan finds it again
                 path = folder.mounts.strays.pop()
                 with contextlib.suppress(OSError), folder.changing(path[0]):
                     remove_stray(folder.root, path, self.drafts)
+
             if monotonic() >= self._next_note_cleanup:
                 self._next_note_cleanup = monotonic() + NOTE_CLEANUP_INTERVAL
                 with contextlib.suppress(OSError, StorageFault):  # scans report a broken mount
@@ -160,7 +162,8 @@ class FilesBackend(WatchedBackend):
         return f"{bucket}/{key}"
 
     def is_excluded(self, name: str) -> bool:
-        path = bucket_folder(name[:-1]) if name.find("/") == len(name) - 1 else path_of(name)
+        is_bucket = name.find("/") == len(name) - 1  # "BUCKET/"
+        path = bucket_folder(name[:-1]) if is_bucket else path_of(name)
         return self.folder.root.hides_any(path)
 
     async def stat(self, name: str) -> UpstreamObject | None:
@@ -303,8 +306,10 @@ class FilesBackend(WatchedBackend):
     ) -> AsyncIterator[UpstreamObject]:
         async for page in self.scan(bucket, prefix):
             for seen in page:
-                name = f"{bucket}/{seen.key}" if isinstance(seen, Seen) else ""
-                if isinstance(seen, Seen) and seen.key.startswith(prefix) and name > after:
+                if not isinstance(seen, Seen):
+                    continue
+                name = f"{bucket}/{seen.key}"
+                if seen.key.startswith(prefix) and name > after:
                     yield UpstreamObject(
                         name=name,
                         bucket=bucket,

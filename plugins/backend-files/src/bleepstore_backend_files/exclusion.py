@@ -82,7 +82,7 @@ def compiled(pattern: str, flags: int = 0) -> re.Pattern[str]:
 
 
 def lift_warning(entry: str, entries: Sequence[str], *, was_recorded: bool) -> str | None:
-    """How an entry ``!NAME`` misses its aim. ``was_recorded``: an earlier start has excluded ``NAME``."""
+    """A warning about an entry ``!NAME``, if any. ``was_recorded``: an earlier start excluded ``NAME``."""
     name = unicodedata.normalize("NFC", entry.removeprefix(LIFT))
     for other in entries:
         if not other.startswith(LIFT) and compiled(other).match(name):

@@ -61,18 +61,19 @@ class Folder:
     def draft_places(self) -> list[str]:
         """The paths of the folders that can have a folder of drafts."""
         names = os.listdir(self.root.path) if self.root.bucket is None else [self.root.bucket]  # noqa: PTH208 - only names
-        return sorted({name for name in names if name[0] != "."}.union(self.mounts.mounts_and_buckets()))
+        visible = {name for name in names if name[0] != "."}
+        return sorted(visible.union(self.mounts.mounts_and_buckets()))
 
     def stat(self, name: str) -> UpstreamObject | None:
         """The object that has this name now."""
         *folders, last = path_of(name)
         for _ in range(2):  # the folder may have been mounted between the lookup and the check
             with opened(self.root, folders) as walk:
-                found = None if walk is None else walk.file(last)
-                value = _attribute(walk, last) if walk and found else None
+                status = None if walk is None else walk.file(last)
+                value = _attribute(walk, last) if walk and status else None
             self.mounts.require(folders)  # after the lookup, because the folder may be unmounted at any time
-            if found is not None:
-                return upstream_object(name, found, *self.descriptions.of(value, token_of(found)))
+            if status is not None:
+                return upstream_object(name, status, *self.descriptions.of(value, token_of(status)))
         return None
 
     def reject_attribute(self, blob: Blob, token: str, *, is_proven: bool) -> bool:
@@ -88,19 +89,19 @@ class Folder:
         """Whether the file of a blob still has its token."""
         *folders, last = path_of(blob.name)
         with opened(self.root, folders, exact=False) as walk:
-            found = None if walk is None else walk.look(last)
-        return found is not None and is_state(blob.token, token_of(found))
+            status = None if walk is None else walk.look(last)
+        return status is not None and is_state(blob.token, token_of(status))
 
     def open(self, blob: Blob, start: int = 0, length: int | None = None) -> tuple[OpenFile, bytes]:
         """Open a span, and read its first piece. Raises BlobMissing, TokenMismatch."""
         *folders, last = path_of(blob.name)
         with opened(self.root, folders, exact=False) as walk:
-            found = None if walk is None else walk.look(last)
-            if walk is not None and found is not None and has_same_bytes(blob.token, token_of(found)):
+            status = None if walk is None else walk.look(last)
+            if walk is not None and status is not None and has_same_bytes(blob.token, token_of(status)):
                 file = OpenFile(open_file(walk.folder, last), blob, start, length)
                 return file, file.read(first=True)
         self.mounts.require(folders)
-        if found is None or not stat.S_ISREG(found.st_mode):
+        if status is None or not stat.S_ISREG(status.st_mode):
             raise BlobMissing(f"{blob.name}: there is no such file")
         raise TokenMismatch(f"{blob.name}: another program has changed the file")
 
@@ -110,10 +111,12 @@ class Folder:
         self.allow_change(folders)
         with opened(self.root, folders) as walk:
             with self.changing(folders[0]):
-                if walk is None or (found := walk.file(last)) is None:
-                    self.mounts.require(folders)
+                status = None if walk is None else walk.file(last)
+                if status is None:
+                    self.mounts.require(folders)  # in an unmounted folder, the file only seems to be gone
                     return
-                if token != ANY and not has_same_bytes(token, token_of(found)):
+                assert walk is not None
+                if token != ANY and not has_same_bytes(token, token_of(status)):
                     raise TokenMismatch(f"{name}: another program has changed the file")
                 with contextlib.suppress(FileNotFoundError):
                     os.unlink(last, dir_fd=walk.folder)
@@ -131,7 +134,7 @@ def upstream_object(
     metadata: attributes.Texts,
     etag: str | None = None,
 ) -> UpstreamObject:
-    """The object that a file is."""
+    """Describe a file as an object."""
     bucket, _, key = name.partition("/")
     return UpstreamObject(
         name=name,

@@ -38,7 +38,8 @@ class GroupedCalls:
         future = asyncio.get_running_loop().create_future()
         if key not in self._waiting:
             self._waiting[key] = []
-            self._tasks.add(task := asyncio.create_task(self._drain(key, work, "/".join(folder))))
+            task = asyncio.create_task(self._drain(key, work, "/".join(folder)))
+            self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         self._waiting[key].append((item, future))
         return future
@@ -52,7 +53,10 @@ class GroupedCalls:
                 except Exception as error:
                     results = [error] * len(group)
                 for (_, future), result in zip(group, results, strict=True):
-                    (future.set_exception if isinstance(result, Exception) else future.set_result)(result)
+                    if isinstance(result, Exception):
+                        future.set_exception(result)
+                    else:
+                        future.set_result(result)
                 del waiting[: len(group)]
         finally:
             for _, future in self._waiting.pop(key):

@@ -56,8 +56,11 @@ def _path_of_key(key: str) -> Segments:
 def escaped_key(path: str) -> str | None:
     """The key of a file with this path in a bucket's folder of escaped keys. ``None``: no key has it."""
     segments = path.split("/")
-    key = key_of(segments) if segments[0] == ESCAPED else None
-    return key if key and list(_path_of_key(key)) == segments else None
+    if segments[0] != ESCAPED:
+        return None
+    key = key_of(segments)
+    is_path_of_key = key and list(_path_of_key(key)) == segments
+    return key if is_path_of_key else None
 
 
 def is_text(name: str) -> bool:

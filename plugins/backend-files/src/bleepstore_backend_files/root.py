@@ -44,16 +44,23 @@ class Root:
         if self._exclusion.is_ordinary(name):
             return False
         is_at_top = self.bucket is not None and len(parents) == 1
-        if is_at_top and (name.lower().rstrip(". ") if caseless else name) == RESERVED:
-            return True
-        if not (self._exclusion.may_match if caseless else self._exclusion.matches)(name):
+        spelling = name.lower().rstrip(". ") if caseless else name
+        if is_at_top and spelling == RESERVED:
+            return True  # the folder of the mark is inside the bucket
+
+        is_excluded = self._exclusion.may_match(name) if caseless else self._exclusion.matches(name)
+        if not is_excluded:
             return False
+
+        # A pattern such as `.*` must not hide the server's own files.
         is_mark = not parents and name == RESERVED
-        return not (is_mark or any(segment.startswith(OURS) for segment in (*parents, name)))
+        is_ours = is_mark or any(segment.startswith(OURS) for segment in (*parents, name))
+        return not is_ours
 
     def hides_any(self, path: Segments, *, caseless: bool = False) -> bool:
         """Whether a path has a name that is out of reach."""
-        if path and self.bucket in (None, path[0]) and all(map(self._exclusion.is_ordinary, path)):
+        is_in_served_bucket = path and self.bucket in (None, path[0])
+        if is_in_served_bucket and all(map(self._exclusion.is_ordinary, path)):
             return False
         parents: list[str] = []
         for name in path:

@@ -44,7 +44,7 @@ class FilesSettings(FolderSettings):
         return Exclusion(self.exclude).matches(name)
 
     def lift_warning(self, entry: str, *, was_recorded: bool) -> str | None:
-        """How an entry ``!NAME`` misses its aim. The core asks before a start."""
+        """A warning about an entry ``!NAME``, if it needs one. The core asks before a start."""
         from bleepstore_backend_files.exclusion import lift_warning
 
         return lift_warning(entry, self.exclude, was_recorded=was_recorded)

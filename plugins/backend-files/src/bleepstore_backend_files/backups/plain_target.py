@@ -79,7 +79,8 @@ class PlainTarget(NativeBackend):
         return await self.calls.run(MARK, self._owner)
 
     def _owner(self) -> str | None:
-        if not is_present(mark := self.path(MARK)):
+        mark = self.path(MARK)
+        if not is_present(mark):
             return None
         with mark.open("rb") as file:
             owner, _, version = file.read(200).decode(errors="replace").strip().partition(" ")
@@ -91,7 +92,8 @@ class PlainTarget(NativeBackend):
         await self.calls.run(MARK, self._mark, store_id)
 
     def _mark(self, store_id: str) -> None:
-        if (owner := self._owner()) is None:
+        owner = self._owner()
+        if owner is None:
             self.path(RESERVED).mkdir(exist_ok=True)
             write_file(self.path(f"{RESERVED}/.gitignore"), b"*\n")
             write_file(self.path(MARK), f"{store_id} {FORMAT}\n".encode())
@@ -119,9 +121,11 @@ class PlainTarget(NativeBackend):
 
     def _remove_unlocked_drafts(self) -> None:
         for draft in self._files(DRAFTS):
-            with contextlib.suppress(OSError), open_lock(path := self.path(draft.name)) as file:
-                if lock(file):
-                    path.unlink()
+            with contextlib.suppress(OSError):
+                path = self.path(draft.name)
+                with open_lock(path) as file:
+                    if lock(file):
+                        path.unlink()
 
     async def stat(self, name: str) -> UpstreamObject | None:
         return await self.calls.run(name, self.describe, name)
@@ -129,7 +133,8 @@ class PlainTarget(NativeBackend):
     def describe(self, name: str) -> UpstreamObject | None:
         """The state of a regular file, or ``None`` if there is none. Raises Unsupported, OSError."""
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-            if stat.S_ISREG((status := self.path(name).stat()).st_mode):
+            status = self.path(name).stat()
+            if stat.S_ISREG(status.st_mode):
                 return _described(name, status)
         return None
 
@@ -149,7 +154,8 @@ class PlainTarget(NativeBackend):
         await self.calls.run(name, self._delete, name, token)
 
     def _delete(self, name: str, token: str | None) -> None:
-        if (file := self.describe(name)) is not None and token in (None, file.token):
+        file = self.describe(name)
+        if file is not None and token in (None, file.token):
             self.path(name).unlink(missing_ok=True)
 
     async def objects(

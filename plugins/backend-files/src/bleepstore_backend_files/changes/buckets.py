@@ -44,17 +44,27 @@ def remove(folder: Folder, bucket: str) -> None:
     with folder.changing(bucket), Walk(folder.root) as top:
         if folder.root.bucket is None and top.hides(bucket) and top.has_entry(bucket):
             raise folder.root.refusal((), bucket)
+
+        # Check everything before the first removal, so that a refused request changes nothing.
         removable = _removable(folder, bucket)
         if removable and not os.access(".", os.W_OK, dir_fd=top.folder, effective_ids=True):
             raise AccessRefused(f"{bucket}: the server cannot write to the folder that contains the buckets")
-        with opened(folder.root, path) as walk:  # the loop below opens each folder from the top
+
+        # Remove the trees of empty folders first, because the next loop opens each folder from the top.
+        with opened(folder.root, path) as walk:
             for inner, _ in removable:
-                if walk is not None and len(inner) == 2 and inner[1] != DRAFTS:
+                is_top_of_tree = len(inner) == 2 and inner[1] != DRAFTS
+                if walk is not None and is_top_of_tree:
                     remove_empty_folders(walk, inner[1], folder.mounts)
+
         for (*parents, name), is_folder in removable:
             with opened(folder.root, parents) as walk, contextlib.suppress(FileNotFoundError):
-                if walk is not None:
-                    (os.rmdir if is_folder else os.unlink)(name, dir_fd=walk.folder)
+                if walk is None:
+                    continue
+                if is_folder:
+                    os.rmdir(name, dir_fd=walk.folder)
+                else:
+                    os.unlink(name, dir_fd=walk.folder)
         with after_change(bucket):
             sync_open_folder(top.folder)
     folder.mounts.forget(path)
@@ -71,11 +81,11 @@ def _is_desktop_file_of_server(path: Segments, name: str) -> bool:
 
 
 def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]]:
-    """The paths in a bucket, and which are folders. Raises Unsupported if there is a file of the user.
+    """The paths in a bucket in the order of their removal, and whether each is a folder.
 
-    Drafts and parts come as late as possible, so that uploads can continue if the removal fails.
+    Raises Unsupported if there is a file of the user.
     """
-    found: list[tuple[tuple[str, ...], bool]] = []
+    removable: list[tuple[tuple[str, ...], bool]] = []
     waiting: list[tuple[str, ...]] = [(bucket,)]
     walk: Walk | None = None
     excluded = 0
@@ -89,7 +99,7 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
                 continue
             if walk.is_mount():
                 raise Unsupported(f"{readable('/'.join(path))} is a mount point")
-            found.append((path, True))
+            removable.append((path, True))
             with os.scandir(walk.folder) as entries:
                 for entry in list(entries):
                     if walk.hides(entry.name):
@@ -97,7 +107,7 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
                     elif entry.is_dir(follow_symlinks=False):
                         waiting.append((*path, entry.name))
                     elif is_draft(path, entry.name) or _is_desktop_file_of_server(path, entry.name):
-                        found.append(((*path, entry.name), False))
+                        removable.append(((*path, entry.name), False))
                     else:
                         raise Unsupported(
                             f"the folder still contains {readable('/'.join((*path, entry.name)))}"
@@ -107,4 +117,14 @@ def _removable(folder: Folder, bucket: str) -> list[tuple[tuple[str, ...], bool]
         raise Unsupported(
             f"the folder still contains {names}: see the server's setting storage.files.exclude"
         )
-    return sorted(found, key=lambda entry: (len(entry[0]) == 1, DRAFTS in entry[0], -len(entry[0])))
+    return sorted(removable, key=lambda entry: _removal_order(entry[0]))
+
+
+def _removal_order(path: Segments) -> tuple[bool, bool, int]:
+    """The bucket comes last, and each other folder after its content.
+
+    Drafts and parts come as late as possible, so that uploads can continue if the removal fails.
+    """
+    is_bucket = len(path) == 1
+    is_in_drafts = DRAFTS in path
+    return is_bucket, is_in_drafts, -len(path)

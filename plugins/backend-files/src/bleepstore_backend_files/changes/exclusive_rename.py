@@ -24,10 +24,12 @@ def rename_exclusively(old_folder: int, old: str, new_folder: int, new: str) -> 
 
     Raises FileExistsError if the new name exists. A crash may leave the file with both names.
     """
-    if _rename_with_flag(old_folder, old, new_folder, new) or _link_and_unlink(
-        old_folder, old, new_folder, new
-    ):
+    if _rename_with_flag(old_folder, old, new_folder, new):
         return
+    if _link_and_unlink(old_folder, old, new_folder, new):
+        return
+
+    # The file system has neither the flag nor hard links. This last method is not atomic.
     if os.access(new, os.F_OK, dir_fd=new_folder, follow_symlinks=False):
         raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST))
     os.rename(old, new, src_dir_fd=old_folder, dst_dir_fd=new_folder)
@@ -38,7 +40,8 @@ def _rename_with_flag(old_folder: int, old: str, new_folder: int, new: str) -> b
         return False
     if _function(old_folder, os.fsencode(old), new_folder, os.fsencode(new), FLAG) == 0:
         return True
-    if (number := ctypes.get_errno()) in NO_FLAG:
+    number = ctypes.get_errno()
+    if number in NO_FLAG:
         return False
     raise OSError(number, os.strerror(number))
 
@@ -52,11 +55,12 @@ def _link_and_unlink(old_folder: int, old: str, new_folder: int, new: str) -> bo
             return False
         raise
     with after_change(new):
-        sync_open_folder(new_folder)  # or a power failure could take both names
+        sync_open_folder(new_folder)  # otherwise a power failure could lose both names
     try:
         if _inode(old_folder, old) == inode:  # another program may have saved a new file
             os.unlink(old, dir_fd=old_folder)
     except OSError:
+        # Undo the link, unless the old name is gone in spite of the error.
         with after_change(new):
             if _inode(old_folder, old) != inode:
                 return True

@@ -33,14 +33,12 @@ class MovedCopy(ObjectWrite):
     def place(self) -> Segments:
         # Refuse a source that the server cannot remove now, before the copy replaces a file.
         with opened(self.folder.root, self._old[:-1]) as origin:
-            found = source_file(self.folder, origin, self._old, self._token)
+            original = source_file(self.folder, origin, self._old, self._token)
             assert origin is not None
             parent = os.fstat(origin.folder)
-            is_protected = parent.st_mode & stat.S_ISVTX and os.geteuid() not in (
-                0,
-                parent.st_uid,
-                found.st_uid,
-            )
+            # In a sticky folder, only root and the owners of the folder and of the file may remove the file.
+            allowed_users = (0, parent.st_uid, original.st_uid)
+            is_protected = parent.st_mode & stat.S_ISVTX and os.geteuid() not in allowed_users
             if is_protected or not os.access(".", os.W_OK, dir_fd=origin.folder, effective_ids=True):
                 raise AccessRefused(f"{'/'.join(self._old)}: the server cannot remove the file")
         return super().place()
@@ -54,16 +52,16 @@ class MovedCopy(ObjectWrite):
     def _prepare(self, walk: Walk, old: os.stat_result | None) -> str:
         draft = self.draft.file
         with opened(self.folder.root, self._old[:-1]) as origin:
-            found = source_file(self.folder, origin, self._old, self._token)
+            original = source_file(self.folder, origin, self._old, self._token)
             assert origin is not None
             _copy_attributes(origin.folder, self._old[-1], draft)
             with contextlib.suppress(OSError):
-                os.utime(draft, ns=(found.st_atime_ns, found.st_mtime_ns))
-            permissions.as_replaced_file(draft, origin.folder, self._old[-1], found)
+                os.utime(draft, ns=(original.st_atime_ns, original.st_mtime_ns))
+            permissions.as_replaced_file(draft, origin.folder, self._old[-1], original)
         copy = os.fstat(draft)
-        if (copy.st_uid, copy.st_gid) == (found.st_uid, found.st_gid):
+        if (copy.st_uid, copy.st_gid) == (original.st_uid, original.st_gid):
             with contextlib.suppress(OSError):
-                os.fchmod(draft, stat.S_IMODE(found.st_mode))  # with setuid and setgid
+                os.fchmod(draft, stat.S_IMODE(original.st_mode))  # with setuid and setgid
         sync_file(draft, attributes=True)
         self._prepared_for = "" if old is None else token_of(old)
         return fingerprint_of(os.fstat(draft))

@@ -46,11 +46,11 @@ def make_like(walk: Walk, path: Segments, old: Segments) -> None:
 
 
 def _copy_permissions(model: int, folder: int) -> None:
-    found = os.fstat(model)
+    status = os.fstat(model)
     attributes.copy(model, folder, without=(permissions.ACL, permissions.NFS_ACL))
     attributes.write(folder, permissions.DEFAULT_ACL, attributes.read(model, permissions.DEFAULT_ACL))
-    permissions.as_replaced_file(folder, model, ".", found)
-    kept = found.st_mode & (stat.S_ISGID | stat.S_ISVTX)
+    permissions.as_replaced_file(folder, model, ".", status)
+    kept = status.st_mode & (stat.S_ISGID | stat.S_ISVTX)
     with contextlib.suppress(OSError):
         os.fchmod(folder, os.fstat(folder).st_mode & 0o777 | stat.S_IRWXU | kept)
 
@@ -59,7 +59,8 @@ async def remove_empty(
     calls: Calls, folder: Folder, name: str, allows: Callable[[str], Awaitable[bool]], moved_to: str | None
 ) -> Sequence[str]:
     """Remove empty folders. See ``WatchedBackend.remove_empty_folders``."""
-    if (top := _folder_of(name)) is None or len(top) == 1:
+    top = _folder_of(name)
+    if top is None or len(top) == 1:  # the folder of a bucket stays
         return ()
     destination = None if moved_to is None else _folder_of(moved_to)
     if moved_to is not None and destination is None:
@@ -93,8 +94,8 @@ def _leave(walk: Walk) -> bool:
     inner = os.fstat(walk.folder)
     name = walk.path[-1]
     walk.leave(inner)
-    found = walk.look(name)
-    return found is not None and os.path.samestat(found, inner)
+    status = walk.look(name)
+    return status is not None and os.path.samestat(status, inner)
 
 
 class _Removal:
@@ -108,13 +109,15 @@ class _Removal:
         self.excluded = 0
 
     def find(self) -> list[Below]:
-        """The folders that have only empty folders, each after those in it."""
+        """The folders that contain only empty folders. Each comes after its subfolders."""
         self._folder.allow_change(self._top)
         mounts = {path.casefold() for path in self._folder.mounts.mounts_in(self._top[0])}
-        found: list[Below] = []
+        empty: list[Below] = []
         with opened(self._folder.root, self._top[:-1]) as walk:
             if walk is None or walk.look(self._top[-1]) is None:
                 return []
+
+            # For each folder on the path: its unvisited names, and whether it has been empty so far.
             waiting = [[self._top[-1]]]
             is_empty = [True]
             allowed = MAX_NAMES
@@ -123,18 +126,22 @@ class _Removal:
                 if not waiting[-1]:
                     waiting.pop()
                     if is_empty.pop():
-                        found.append(path)
+                        empty.append(path)
                     else:
                         is_empty[-1] = False
                     if not _leave(walk):
                         break
-                elif (names := self._open(walk, waiting[-1].pop(), mounts, allowed)) is None:
+                    continue
+
+                name = waiting[-1].pop()
+                names = self._open(walk, name, mounts, allowed)
+                if names is None:
                     is_empty[-1] = False
                 else:
                     allowed -= len(names)
                     waiting.append(names)
                     is_empty.append(True)
-        return found
+        return empty
 
     def _open(self, walk: Walk, name: str, mounts: set[str], allowed: int) -> list[str] | None:
         """Enter a folder, and return its names. ``None``: the name stays."""
@@ -153,13 +160,15 @@ class _Removal:
                     names = [entry.name for entry in islice(entries, allowed + 1)]
                 if len(names) <= allowed and not walk.is_mount():
                     return names
-        if len(walk.path) == len(path) and not _leave(walk):
+
+        was_entered = len(walk.path) == len(path)
+        if was_entered and not _leave(walk):
             raise Unsupported(f"{readable('/'.join(path))} cannot be left, or another program has moved it")
         self.remaining.append(readable("/".join(path[len(self._top) :])))
         return None
 
     def remove(self, empty: Sequence[Below], refused: set[Below]) -> None:
-        """Create each folder at the destination, and then remove it. Those above a refused one stay."""
+        """Create each folder at the destination, and remove the old one. Parents of refused folders stay."""
         if self._destination is not None:
             self._folder.allow_change(self._destination)
         staying: set[Below] = set()
@@ -184,7 +193,7 @@ class _Removal:
                         walk.remove_made_folders()
 
     def _is_opened(self, path: Below) -> bool:
-        """Whether the folder at the destination was there before, and lets others enter who could not."""
+        """Whether the folder already exists at the destination, and more users may enter it there."""
         if self._destination is None:
             return False
         root = self._folder.root

@@ -27,7 +27,7 @@ from bleepstore_backend_files.names import PARKED, Segments, path_of
 from bleepstore_backend_files.safe_access.empty_folders import is_empty_tree, remove_empty_folders
 from bleepstore_backend_files.safe_access.tree import Walk, opened, sync_folders
 from bleepstore_backend_files.single_files.spelling import is_spelled
-from bleepstore_backend_files.single_files.states import fingerprint_of, has_same_bytes, is_state, token_of
+from bleepstore_backend_files.single_files.states import has_same_bytes, is_state, outdated_token_of, token_of
 
 log = logging.getLogger("bleepstore.files")
 
@@ -53,11 +53,11 @@ def rename(folder: Folder, source: Blob, name: str, expect: str) -> Blob | None:
 
 def source_file(folder: Folder, walk: Walk | None, path: Segments, token: str) -> os.stat_result:
     """The file that is renamed, in its open folder. Raises TokenMismatch if it has changed or is missing."""
-    found = None if walk is None else walk.file(path[-1])
-    if found is None or not has_same_bytes(token, token_of(found)):
+    status = None if walk is None else walk.file(path[-1])
+    if status is None or not has_same_bytes(token, token_of(status)):
         folder.mounts.require(path[:-1])
         raise TokenMismatch(f"{'/'.join(path)}: another program has changed the file")
-    return found
+    return status
 
 
 class _Move:
@@ -92,9 +92,11 @@ class _Move:
                 with folder.changing(self._old[0]):
                     origin.remove_made_folders()
             # If another program has changed the file, the token must not fit it. A chmod can hide an edit.
-            is_ours = after and (after.st_size, after.st_mtime_ns) == (before.st_size, before.st_mtime_ns)
-            is_known = is_ours and is_state(self._token, token_of(before))
-            return token_of(after) if after and is_known else f"{fingerprint_of(before)}-0"
+            if after is None or not _has_same_size_and_date(after, before):
+                return outdated_token_of(before)
+            if not is_state(self._token, token_of(before)):
+                return outdated_token_of(before)
+            return token_of(after)
         raise Unavailable(f"{self._name}: its folder keeps changing, or the file system refuses this name")
 
     def _attempt(self, origin: Walk, walk: Walk) -> tuple[os.stat_result, os.stat_result | None]:
@@ -106,21 +108,31 @@ class _Move:
         sync_folders(folder.root, self._folders)  # the file must not move into a folder that may be lost
         with folder.changing(self._old[0]):
             moved = source_file(folder, origin, self._old, self._token)
-            self._rename(origin, walk, moved, self._replaced_file(walk))
+            replaced = self._replaced_file(walk)
+            self._rename(origin, walk, moved, replaced)
             with after_change(self._name):
                 return moved, walk.look(self._last)
 
     def _replaced_file(self, walk: Walk) -> os.stat_result | None:
+        """The file that has the new name, if any. A tree of empty folders with that name is removed."""
         replaced = walk.file(self._last)
-        if self._expect if replaced is None else not has_same_bytes(self._expect, token_of(replaced)):
+        if replaced is None:
+            has_changed = bool(self._expect)  # the expected file is gone
+        else:
+            has_changed = not has_same_bytes(self._expect, token_of(replaced))
+        if has_changed:
             raise TokenMismatch(f"{self._name}: another program has changed the file")
-        if replaced is None and (found := walk.look(self._last)) is not None:
+        if replaced is not None:
+            return replaced
+
+        existing = walk.look(self._last)
+        if existing is not None:
             mounts = self._folder.mounts
-            is_folder = stat.S_ISDIR(found.st_mode) and is_spelled(walk.folder, self._last)
+            is_folder = stat.S_ISDIR(existing.st_mode) and is_spelled(walk.folder, self._last)
             is_empty = is_folder and is_empty_tree(walk, self._last, mounts)
             if not (is_empty and remove_empty_folders(walk, self._last, mounts)):
                 raise walk.obstacle(self._last, stat.S_IFREG)
-        return replaced
+        return None
 
     def _rename(
         self, origin: Walk, walk: Walk, moved: os.stat_result, replaced: os.stat_result | None
@@ -135,9 +147,14 @@ class _Move:
         elif token_of(replaced) != token_of(moved):
             os.rename(old, new, src_dir_fd=origin.folder, dst_dir_fd=walk.folder)
         elif moved.st_nlink > 1 and (old != new or _inode(origin) != _inode(walk)):
-            os.unlink(old, dir_fd=origin.folder)  # with two links of one file, rename(2) does nothing
+            # The two names are different links of one file, for which rename(2) does nothing.
+            os.unlink(old, dir_fd=origin.folder)
         else:
             raise Unsupported(f"{self._name} is the source itself, because its folder is mounted twice")
+
+
+def _has_same_size_and_date(status: os.stat_result, other: os.stat_result) -> bool:
+    return status.st_size == other.st_size and status.st_mtime_ns == other.st_mtime_ns
 
 
 def _inode(walk: Walk) -> int:
@@ -149,8 +166,12 @@ def _inode(walk: Walk) -> int:
 
 def _fork(old: Segments, new: Segments) -> int:
     """The length of the path of the deepest folder that has both files."""
-    pairs = zip(old[:-1], new[:-1], strict=False)
-    return next((at for at, (one, other) in enumerate(pairs) if one != other), min(len(old), len(new)) - 1)
+    shared = 0
+    for old_folder, new_folder in zip(old[:-1], new[:-1], strict=False):
+        if old_folder != new_folder:
+            break
+        shared += 1
+    return shared
 
 
 def _parked_name(source: str, name: str) -> str:
@@ -170,8 +191,10 @@ def _is_in_the_way(folder: Folder, old: Segments, new: Segments) -> bool:
         if walk is None or walk.look(new[at]) is None:
             return False
         if old[at] != new[at] and is_spelled(walk.folder, new[at]):
-            return False
+            return False  # the file system keeps the two spellings apart
         walk.require_names(new[at:])
+
+        # A folder is parked only if it contains nothing but the path to the source.
         for name in old[at:-1]:
             if not walk.enter((name,)) or walk.is_mount():
                 return False
@@ -197,11 +220,11 @@ def _rename_parked(folder: Folder, source: Blob, name: str) -> str:
             raise TokenMismatch(f"{source.name}: another program has moved the folder")
         rename_exclusively(top.folder, old[at], top.folder, parked)
     try:
-        found = _file_at(folder, path)
-        if found is None or (found.st_size, found.st_mtime_ns) != (before.st_size, before.st_mtime_ns):
+        parked_file = _file_at(folder, path)
+        if parked_file is None or not _has_same_size_and_date(parked_file, before):
             raise TokenMismatch(f"{source.name}: another program has changed the file")
-        token = _Move(folder, path, token_of(found), name, "").run()
-        return token if is_state(source.token, token_of(before)) else f"{fingerprint_of(before)}-0"
+        token = _Move(folder, path, token_of(parked_file), name, "").run()
+        return token if is_state(source.token, token_of(before)) else outdated_token_of(before)
     finally:
         with after_change(name):
             unpark(folder, source.name, name)
@@ -210,6 +233,17 @@ def _rename_parked(folder: Folder, source: Blob, name: str) -> str:
 def _file_at(folder: Folder, path: Segments) -> os.stat_result | None:
     with opened(folder.root, path[:-1]) as walk:
         return None if walk is None else walk.file(path[-1])
+
+
+def _is_linked_at(folder: Folder, file: os.stat_result, paths: tuple[Segments, ...]) -> bool:
+    """Whether a file has a second hard link at one of these paths."""
+    if file.st_nlink <= 1:
+        return False
+    for path in paths:
+        other = _file_at(folder, path)
+        if other is not None and os.path.samestat(other, file):
+            return True
+    return False
 
 
 def unpark(folder: Folder, source: str, name: str) -> None:
@@ -223,14 +257,19 @@ def unpark(folder: Folder, source: str, name: str) -> None:
         if top is None or not top.has_entry(parked):
             return
         folder.allow_change(old[:at])
-        found = _file_at(folder, path)
-        links = (_file_at(folder, other) for other in (old, new))
-        if found and found.st_nlink > 1 and any(link and os.path.samestat(link, found) for link in links):
+
+        # A rename by link and unlink may have been interrupted, which leaves the file with two names.
+        parked_file = _file_at(folder, path)
+        if parked_file is not None and _is_linked_at(folder, parked_file, (old, new)):
             with opened(folder.root, path[:-1]) as walk:
                 if walk is not None:
                     os.unlink(path[-1], dir_fd=walk.folder)
+
+        # If the file has moved, only the empty folders of its old path remain.
         if is_empty_tree(top, parked, folder.mounts):
             remove_empty_folders(top, parked, folder.mounts)
+
+        # Otherwise undo the rename. The folders that were created for the new path may block the old name.
         if top.has_entry(parked):
             remove_empty_folders(top, new[at], folder.mounts)
             with contextlib.suppress(FileExistsError):

@@ -41,7 +41,8 @@ class SmallWrite(ObjectWrite):
             self._body += data
             if len(self._body) <= MAX_SMALL:
                 return
-            data, self._body = self._body, bytearray()
+            data = self._body
+            self._body = bytearray()
             await self.open()
         await super().write(data)
 
@@ -84,11 +85,14 @@ class SmallWrite(ObjectWrite):
             first.folder.allow_change(first._folders)
             with Walk(first.folder.root) as walk:
                 place, old = first._locate(walk)
-                for write in writes if walk.path == first._folders else ():
-                    old = old if write is first else write._old_file(walk)
-                    write._create(place, first._draft)
-                    with write._keeping_fault():
-                        write._fill(walk, old)
+                has_folders = walk.path == first._folders
+                if has_folders:
+                    for write in writes:
+                        if write is not first:
+                            old = write._old_file(walk)
+                        write._create(place, first._draft)
+                        with write._keeping_fault():
+                            write._fill(walk, old)
         return [write._result for write in writes]
 
     async def publish(self, *, expect: str | None = None) -> Blob:
@@ -123,9 +127,12 @@ class SmallWrite(ObjectWrite):
         folder.allow_change(first._folders)
         with Walk(folder.root) as walk:
             with folder.changing(first._folders[0]):
-                has_folders = walk.enter(first._folders)
-                named = [write for write in writes if has_folders and write._take_name(walk)]
-            if named:
+                is_any_renamed = False
+                if walk.enter(first._folders):
+                    for write in writes:
+                        if write._take_name(walk):
+                            is_any_renamed = True
+            if is_any_renamed:
                 with after_change("/".join(walk.path)):
                     first._sync_path(walk)
                     folder.mounts.identity.note_change()

@@ -84,7 +84,7 @@ class PartWrite(DraftWrite):
 
     def _rename(self, folder: int) -> None:
         self.draft.close()
-        self.draft.status()
+        self.draft.status()  # raises if the draft may have been replaced
         os.rename(self.draft.name, self.name, src_dir_fd=self.draft.folder, dst_dir_fd=folder)
 
     async def publish(self, *, expect: str | None = None) -> Blob:
@@ -135,10 +135,12 @@ def _open_file(folder: Folder, blob: Blob, subject: str) -> tuple[int, str]:
         if walk and drafts and walk.enter(folders[2:], exact=False) and walk.file(last):
             file = os.open(last, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=walk.folder)
             stack.callback(os.close, file)
-            found = os.fstat(file)
-            if found.st_size == blob.size and is_own(found, drafts) and is_own(os.fstat(walk.folder), drafts):
+            status = os.fstat(file)
+            # Another user must not be able to swap the part, or the folder of its upload.
+            is_uploaded_part = status.st_size == blob.size and is_own(status, drafts)
+            if is_uploaded_part and is_own(os.fstat(walk.folder), drafts):
                 stack.pop_all()
-                return file, token_of(found)
+                return file, token_of(status)
     raise BlobMissing(f"{subject}: another program has removed or changed its file")
 
 

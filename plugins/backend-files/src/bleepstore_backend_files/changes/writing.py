@@ -29,6 +29,7 @@ from bleepstore_backend_files.single_files.states import (
     fingerprint_of,
     has_same_bytes,
     is_state,
+    outdated_token_of,
     token_of,
 )
 
@@ -97,8 +98,9 @@ class DraftWrite(ThreadedStaged[Backend]):
 
     def fill(self) -> None:
         """Copy the source, if there is one. Runs in a thread."""
-        for piece in () if self._source is None else self._source():
-            self.append(piece)
+        if self._source is not None:
+            for piece in self._source():
+                self.append(piece)
         self.size = os.fstat(self.draft.file).st_size
 
     def has_traces(self) -> bool:
@@ -160,7 +162,9 @@ class ObjectWrite(DraftWrite):
             for name in self._folders:
                 if not walk.enter((name,)):
                     break
-                if mount != (mount := mount_of(walk.folder)):
+                outer_mount = mount
+                mount = mount_of(walk.folder)
+                if mount != outer_mount:
                     place = list(walk.path)
                     self.folder.mounts.observe(walk)  # it may be unmounted before the next scan
         return place
@@ -168,9 +172,10 @@ class ObjectWrite(DraftWrite):
     def _old_file(self, walk: Walk) -> os.stat_result | None:
         """The file that the write replaces. Raises Unsupported if something else has the name."""
         walk.require_names((self._last,))
-        if (found := walk.look(self._last)) is None:
+        existing = walk.look(self._last)
+        if existing is None:
             return None
-        if stat.S_ISDIR(found.st_mode) and is_empty_tree(walk, self._last, self.folder.mounts):
+        if stat.S_ISDIR(existing.st_mode) and is_empty_tree(walk, self._last, self.folder.mounts):
             return None  # it stays until the draft gets its name
         old = walk.file(self._last)
         if old is None and walk.look(self._last) is not None:
@@ -199,7 +204,8 @@ class ObjectWrite(DraftWrite):
     def _complete(self) -> str:
         self._modified = time.time_ns()
         with Walk(self.folder.root) as walk:
-            return self._prepare(walk, walk.file(self._last) if walk.enter(self._folders) else None)
+            old = walk.file(self._last) if walk.enter(self._folders) else None
+            return self._prepare(walk, old)
 
     def _prepare(self, walk: Walk, old: os.stat_result | None) -> str:
         """Give the draft its date and its permissions, and return its fingerprint."""
@@ -244,10 +250,12 @@ class ObjectWrite(DraftWrite):
                         written = self._rename(walk, expect)
                     except OSError as error:
                         walk.remove_made_folders()
-                        must_move = error.errno == errno.EXDEV and attempt < ATTEMPTS
-                        if error.errno != errno.ENOENT and not must_move:
+                        if error.errno == errno.ENOENT:  # a folder may have just been removed
+                            misses += 1
+                        elif error.errno == errno.EXDEV and attempt < ATTEMPTS:  # as on mergerfs
+                            must_move = True
+                        else:
                             raise
-                        misses += not must_move
                         continue
                     if written is None:
                         continue
@@ -256,8 +264,10 @@ class ObjectWrite(DraftWrite):
                     self._sync_path(walk)
             self.folder.mounts.identity.note_change()
             return token
+
+        # If each attempt got ENOENT although the draft exists, the name is the cause, such as "?" on exFAT.
         if misses == ATTEMPTS and os.access(self.draft.name, os.F_OK, dir_fd=self.draft.folder):
-            raise Unsupported(f"{self.blob_name}: the file system does not accept this name")  # exFAT: "?"
+            raise Unsupported(f"{self.blob_name}: the file system does not accept this name")
         raise Unavailable(
             f"{self.blob_name}: another program keeps changing the file, or removed the temporary file"
         )
@@ -265,10 +275,12 @@ class ObjectWrite(DraftWrite):
     def _token_after_rename(self, walk: Walk, written: os.stat_result) -> str:
         with after_change(self.blob_name):
             self.draft.remove()  # after a link, it still has its name
-            found = walk.look(self._last)
+            current = walk.look(self._last)
         # If another program has already changed the file, the token must not fit it.
-        is_ours = found and (found.st_size, found.st_mtime_ns) == (written.st_size, written.st_mtime_ns)
-        return token_of(found) if found and is_ours else f"{fingerprint_of(written)}-0"
+        if current is None:
+            return outdated_token_of(written)
+        is_unchanged = current.st_size == written.st_size and current.st_mtime_ns == written.st_mtime_ns
+        return token_of(current) if is_unchanged else outdated_token_of(written)
 
     def _sync_path(self, walk: Walk) -> None:
         sync_open_folder(walk.folder)
@@ -282,14 +294,18 @@ class ObjectWrite(DraftWrite):
         has_folders = walk.enter(self._folders[len(walk.path) :])
         old = self._old_file(walk) if has_folders else None
         self.compare(_token(old), expect)
+
+        # The date and the permissions of the draft depend on the file that it replaces.
         if _token(old) != self._prepared_for:
             if self._preparations < PREPARATIONS:
                 self._prepare(walk, old)
                 return None  # the file may have changed during the sync
             self._set_permissions(walk, old)
+
         walk.make(self._folders[len(walk.path) :])
         if not has_folders and self._old_file(walk) is not None:
-            return None
+            return None  # another program has just created the folders and the file
+
         draft = self.draft
         draft.close()
         written = draft.status()
@@ -297,7 +313,10 @@ class ObjectWrite(DraftWrite):
             raise Unavailable(f"{self.blob_name}: another program has changed the temporary file")
         if old is None and not remove_empty_folders(walk, self._last, self.folder.mounts):
             return None  # something has just taken the name
-        if old is not None or not self._link(walk):
+
+        # A new file gets its name by link(2), which cannot replace a file that was just created.
+        is_linked = old is None and self._link(walk)
+        if not is_linked:
             os.rename(draft.name, self._last, src_dir_fd=draft.folder, dst_dir_fd=walk.folder)
         return written
 
@@ -331,7 +350,8 @@ class ObjectWrite(DraftWrite):
             with self.folder.changing(self._folders[0]), opened(self.folder.root, self._folders) as walk:
                 if walk is not None:
                     walk.remove_made_folders()
-        if self.published is not None and not self._prepared_for:
+        is_new_file = not self._prepared_for
+        if self.published is not None and is_new_file:
             with contextlib.suppress(TokenMismatch):
                 self.folder.delete(self.blob_name, self.published)
 
@@ -363,8 +383,8 @@ def _sync_moved_parents(top: Path, walk: Walk) -> None:
             sync_open_folder(folder)
 
 
-def _token(found: os.stat_result | None) -> str:
-    return "" if found is None else token_of(found)
+def _token(status: os.stat_result | None) -> str:
+    return "" if status is None else token_of(status)
 
 
 def _set_date(draft: int, now: int, replaced: int) -> None:
@@ -374,9 +394,14 @@ def _set_date(draft: int, now: int, replaced: int) -> None:
     with contextlib.suppress(OSError):  # some mounts give all files to one user, or have no dates
         for tick in TICKS:
             os.utime(draft, ns=(now, max(now, replaced + tick)))
-            if (date := os.fstat(draft).st_mtime_ns) > replaced:
+            date = os.fstat(draft).st_mtime_ns
+            if date > replaced:
                 break
-        if now > date > replaced + TICKS[-1] and not date % COARSE:  # take the step before the present one
+
+        # On a coarse clock, an edit in the same step would keep the date. So use the previous step.
+        is_rounded_down = date < now and date % COARSE == 0
+        stays_after_replaced = date > replaced + TICKS[-1]
+        if is_rounded_down and stays_after_replaced:
             os.utime(draft, ns=(now, date - 1))
 
 

@@ -79,6 +79,7 @@ def _read(folder: Folder, file: int, name: str, status: os.stat_result, hashed: 
     if token_fields(os.fstat(file)) != token_fields(status):
         return None
     headers, metadata = ({}, {}) if value is None else folder.descriptions.of(value, token_of(status))
-    is_whole = content is not None and len(content) == status.st_size
-    etag = hashlib.md5(content or b"", usedforsecurity=False).hexdigest() if is_whole else None
+    etag = None
+    if content is not None and len(content) == status.st_size:
+        etag = hashlib.md5(content, usedforsecurity=False).hexdigest()
     return upstream_object(name, status, headers, metadata, etag)

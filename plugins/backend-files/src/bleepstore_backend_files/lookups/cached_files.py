@@ -61,7 +61,8 @@ class CachedFiles:
 
     def is_current(self, blob: Blob) -> bool:
         """Whether the file of a blob is known to have its token."""
-        if (file := self._open(blob, _TO_LOOK)) < 0:
+        file = self._open(blob, _TO_LOOK)
+        if file < 0:
             return False
         try:
             return _has_token(file, blob)
@@ -70,8 +71,12 @@ class CachedFiles:
 
     def read(self, blob: Blob, start: int, length: int | None) -> bytes | None:
         """A span of a blob. ``None``: it is too long or not cached, or the file has changed."""
-        size = max(blob.size - start if length is None else min(length, blob.size - start), 0)
-        if size > MAX_LENGTH or (file := self._open(blob, _TO_READ)) < 0:
+        remaining = blob.size - start
+        size = max(remaining if length is None else min(length, remaining), 0)
+        if size > MAX_LENGTH:
+            return None
+        file = self._open(blob, _TO_READ)
+        if file < 0:
             return None
         try:
             # With an offset, the call takes nothing out of a pipe that has got the name of the file.
@@ -94,7 +99,9 @@ class CachedFiles:
         segments = path_of(blob.name)
         if not self.is_usable() or self._root.hides_any(segments, caseless=True):
             return -1
-        path = os.fsencode("/".join((self._path, *segments[self._root.bucket is not None :])))
+        if self._root.bucket is not None:
+            segments = segments[1:]  # the served folder is the bucket
+        path = os.fsencode("/".join((self._path, *segments)))
         return int(_libc.syscall(_OPENAT2, _AT_FDCWD, path, how, _HOW_SIZE))
 
 

@@ -47,26 +47,26 @@ def top_entries(root: Root) -> list[str | Skipped]:
     """The folders in the served one, and what else it has. Excluded names and system files are left out."""
     if root.bucket is not None:
         return [root.bucket]
-    found: list[str | Skipped] = []
+    listed: list[str | Skipped] = []
     with Walk(root) as top, os.scandir(top.folder) as entries:
         for entry in sorted(entries, key=lambda entry: entry.name):
             if entry.name.startswith(RESERVED) or top.hides(entry.name) or is_system_entry(entry):
                 continue
             if not is_text(entry.name):
-                found.append(Skipped("unusable", readable(entry.name), "the name is not UTF-8"))
+                listed.append(Skipped("unusable", readable(entry.name), "the name is not UTF-8"))
             elif entry.is_dir(follow_symlinks=False):
-                found.append(entry.name)
+                listed.append(entry.name)
             elif entry.is_symlink():
-                found.append(Skipped("unusable", entry.name, "symbolic links are not followed"))
+                listed.append(Skipped("unusable", entry.name, "symbolic links are not followed"))
             else:
-                found.append(
+                listed.append(
                     Skipped(
                         "unusable",
                         entry.name,
                         "it is not in a bucket: move it into a folder, or use --as-bucket",
                     )
                 )
-    return found
+    return listed
 
 
 class Page(list[Seen | Skipped]):
@@ -87,7 +87,8 @@ class _Level:
     walk: Walk | None
 
     def close(self) -> None:
-        walk, self.walk = self.walk, None
+        walk = self.walk
+        self.walk = None
         if walk is not None:
             os.close(walk.folder)
 
@@ -112,19 +113,20 @@ class Scan:
         self._mount_points: set[str] = set()
         self._page = Page()
         self._depth = 0
-        self._found = self._all()
+        self._entries = self._all()
 
     def next_page(self) -> Page | None:
         """Read the next page, or return ``None`` at the end.
 
         This call blocks. Raises NotMounted, and OSError for the whole bucket.
         """
-        self._page = page = Page()
+        page = Page()
+        self._page = page
         self._mount_points = set(self._mounts.mounts_in(self._bucket))
         try:
-            for steps, found in enumerate(self._found, 1):
-                if found is not None:
-                    page.append(found)
+            for steps, entry in enumerate(self._entries, 1):
+                if entry is not None:
+                    page.append(entry)
                 if steps >= PAGE + STEPS_PER_LEVEL * self._depth:
                     return page
         finally:
@@ -136,9 +138,9 @@ class Scan:
         """Yield all entries of the bucket. ``None`` stands for a step without a result."""
         self._mounts.require((self._bucket,))
         escaped = []
-        for found in self._tree((ESCAPED,), MAX_ESCAPED):
-            if found is not None and (entry := self._unescaped(found)):
-                escaped.append(entry)
+        for entry in self._tree((ESCAPED,), MAX_ESCAPED):
+            if entry is not None and (unescaped := self._unescaped(entry)):
+                escaped.append(unescaped)
             yield None
         plain = self._tree((), MAX_KEY)
         yield from heapq.merge(sorted(escaped, key=_order), plain, key=_order) if escaped else plain
@@ -149,14 +151,15 @@ class Scan:
                 yield Skipped("unmounted", f"{name}/", str(fault))
         self._mounts.require((self._bucket,))
 
-    def _unescaped(self, found: Seen | Skipped) -> Seen | Skipped | None:
-        if isinstance(found, Skipped):
-            return found
-        if (key := escaped_key(found.key)) is None:
-            if is_desktop_file(found.key.rpartition("/")[2]):
+    def _unescaped(self, entry: Seen | Skipped) -> Seen | Skipped | None:
+        if isinstance(entry, Skipped):
+            return entry
+        key = escaped_key(entry.key)
+        if key is None:
+            if is_desktop_file(entry.key.rpartition("/")[2]):
                 return None
-            return Skipped("unusable", f"{self._bucket}/{found.key}", "no key has this escaped name")
-        return found._replace(key=key)
+            return Skipped("unusable", f"{self._bucket}/{entry.key}", "no key has this escaped name")
+        return entry._replace(key=key)
 
     def _tree(self, top: Segments, longest: int) -> Iterator[Seen | Skipped | None]:
         # This uses a stack, because folders can be nested more deeply than generators.
@@ -168,15 +171,18 @@ class Scan:
         while self._levels:
             level = self._levels[-1]
             try:
-                if not level.names or (walk := level.walk or self._open_again()) is None:
+                walk = None
+                if level.names:
+                    walk = level.walk or self._open_again()
+                if walk is None:  # the folder is finished or gone
                     self._levels.pop().close()
                     continue
                 self._depth = len(walk.path)
-                found = self.entry(walk, level.begin, level.names.pop(), longest)
+                entry = self.entry(walk, level.begin, level.names.pop(), longest)
             except OSError as error:
                 self._levels.pop().close()
-                found = self._unreadable(level.begin, error)
-            yield self._descend(level, found) if isinstance(found, str) else found
+                entry = self._unreadable(level.begin, error)
+            yield self._descend(level, entry) if isinstance(entry, str) else entry
 
     def _begin(self, top: Segments, begin: str) -> None:
         path = (self._bucket, *top)
@@ -204,7 +210,8 @@ class Scan:
 
     def _push(self, walk: Walk, begin: str, parent_mount: tuple[int, bytes] | None) -> None:
         """List a folder, and make it the innermost level, which owns ``walk``."""
-        self._levels.append(level := _Level(begin, [], (0, b""), walk))
+        level = _Level(begin, [], (0, b""), walk)
+        self._levels.append(level)
         if len(self._levels) > MAX_OPEN:
             self._levels[-MAX_OPEN - 1].close()
         level.mount = walk.mount()
@@ -223,9 +230,11 @@ class Scan:
         """Open the innermost levels from the top. ``None``: the last one is gone."""
         with opened(self._root, (self._bucket,)) as walk:
             for level in self._levels[-MAX_OPEN:]:
-                if walk is None or not walk.enter(
-                    level.begin.split("/")[len(walk.path) - 1 : -1], exact=False
-                ):
+                if walk is None:
+                    return None
+                folders_in_bucket = level.begin.split("/")[:-1]
+                entered = len(walk.path) - 1
+                if not walk.enter(folders_in_bucket[entered:], exact=False):
                     return None
                 level.walk = level.walk or walk.branch()
         return self._levels[-1].walk
@@ -258,17 +267,17 @@ class Scan:
             is_wanted = key.startswith((self._prefix, ESCAPED)) or self._prefix.startswith(key)
             return name if is_wanted else None
         try:
-            found = walk.look(name or FOLDER_OBJECT)
+            status = walk.look(name or FOLDER_OBJECT)
         except PermissionError as error:
             if error.errno != errno.EPERM:
                 raise  # EACCES applies to the whole folder
             return self._unreadable(key, error)
-        if found is None:
+        if status is None:
             return None
-        if not stat.S_ISREG(found.st_mode):
-            return self._unusable(key, f"it is {kind_of(found.st_mode)}")
-        is_readable = found.st_mode & READ_BY_ALL == READ_BY_ALL or _may_read(walk, name or FOLDER_OBJECT)
-        return Seen(key, found.st_size, token_of(found), found.st_ctime_ns // 1_000_000, is_readable)
+        if not stat.S_ISREG(status.st_mode):
+            return self._unusable(key, f"it is {kind_of(status.st_mode)}")
+        is_readable = status.st_mode & READ_BY_ALL == READ_BY_ALL or _may_read(walk, name or FOLDER_OBJECT)
+        return Seen(key, status.st_size, token_of(status), status.st_ctime_ns // 1_000_000, is_readable)
 
     def _unusable(self, key: str, cause: str) -> Skipped:
         return Skipped("unusable", readable(f"{self._bucket}/{key}"), cause)
@@ -280,12 +289,12 @@ def _may_read(walk: Walk, name: str) -> bool:
 
 
 def sorted_as(entry: os.DirEntry[str]) -> str:
-    """What an entry adds to the keys of its folder."""
+    """The text that an entry adds to the prefix of its folder."""
     if entry.is_dir(follow_symlinks=False):
         return f"{entry.name}/"
     return "" if entry.name == FOLDER_OBJECT else entry.name
 
 
-def _order(found: Seen | Skipped | None) -> str:
+def _order(entry: Seen | Skipped | None) -> str:
     """The order of code points is that of the bytes in UTF-8."""
-    return found.key if isinstance(found, Seen) else ""
+    return entry.key if isinstance(entry, Seen) else ""

@@ -109,7 +109,8 @@ class Watch(FolderWatch):
             if isinstance(name, str) and BUCKET_NAME.fullmatch(name):
                 self._add(f"{name}/", "")
         while self._queue:
-            folder = folders[path := self._queue.popleft()]
+            path = self._queue.popleft()
+            folder = folders[path]
             if folder.parent and folder.parent not in folders:  # a link may have the name of the parent now
                 del folders[path]
             elif self._stamp(path)[0] != folder.stamp or not folder.is_settled:
@@ -146,11 +147,14 @@ class Watch(FolderWatch):
         A folder that cannot be listed has no parts. Full scans report it.
         """
         stamp, ctime = self._stamp(path)
-        is_settled = abs(time.time() - ctime / 1e9) > (FINE_CLOCK if ctime % 10**9 else COARSEST_CLOCK)
+        has_fractions = ctime % 10**9 != 0
+        clock_step = FINE_CLOCK if has_fractions else COARSEST_CLOCK
+        is_settled = abs(time.time() - ctime / 1e9) > clock_step
         if stamp != folder.stamp and len(folder.parts) == 1:  # a new file may have the inode of the old one
             folder.parts = (("", None),)
         try:
-            if (inodes := self._list(path)) is not None:
+            inodes = self._list(path)
+            if inodes is not None:
                 folder.parts = yield from self._changed_parts(path, folder, inodes)
             else:
                 del self._folders[path]

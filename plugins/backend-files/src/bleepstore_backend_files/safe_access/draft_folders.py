@@ -51,7 +51,7 @@ class NotPrivate(AccessRefused):
 
 
 class _Probe(NamedTuple):
-    """What the file system makes of a private file of the server."""
+    """The owner that the file system gives a private file of the server, and whether it keeps the mode."""
 
     owner: int
     has_modes: bool
@@ -60,25 +60,30 @@ class _Probe(NamedTuple):
 _probes: dict[tuple[object, ...], _Probe] = {}
 """The probes are cached by the state of a folder of drafts, so that an idle server writes nothing."""
 _warned: set[int] = set()
-"""Devices."""
+"""The devices about which a warning was logged."""
 
 
 @contextlib.contextmanager
 def opened_drafts(root: Root, place: Segments, *, create: bool = False) -> Iterator[Walk | None]:
     """Open the folder of drafts in ``place``. ``None``: there is none. Raises NotPrivate."""
     with opened(root, ()) as walk:
-        if walk is not None and create:
-            walk.make(place)
-        if (
-            walk is None
-            or not (create or walk.enter(place))
-            or (folder := _open(walk, create=create)) is None
-        ):
+        drafts = None
+        if walk is not None:
+            if create:
+                walk.make(place)
+                drafts = _open(walk, create=True)
+            elif walk.enter(place):
+                drafts = _open(walk, create=False)
+
+        if walk is None or drafts is None:
             if create:
                 raise FileNotFoundError(errno.ENOENT, "the served folder is missing")
             yield None
             return
-        walk.folder, outer = folder, walk.folder
+
+        # Continue the walk with the descriptor that was checked.
+        outer = walk.folder
+        walk.folder = drafts
         os.close(outer)
         walk.path.append(DRAFTS)
         yield walk
@@ -87,14 +92,15 @@ def opened_drafts(root: Root, place: Segments, *, create: bool = False) -> Itera
 def _open(walk: Walk, *, create: bool) -> int | None:
     """Open the folder for drafts. An empty folder that is not private is replaced, which loses nothing."""
     for attempt in range(5):
+        # The folder usually exists, so the first attempt only opens it.
         is_new = create and attempt > 0 and _make(walk)
         try:
             folder = os.open(DRAFTS, FOLDER, dir_fd=walk.folder)
         except PermissionError:
-            found = os.stat(DRAFTS, dir_fd=walk.folder, follow_symlinks=False)
+            status = os.stat(DRAFTS, dir_fd=walk.folder, follow_symlinks=False)
             if _remove_if_empty(walk):
                 continue
-            raise _refusal(walk, found, os.geteuid()) from None
+            raise _refusal(walk, status, os.geteuid()) from None
         except OSError as error:
             if error.errno not in NOT_THERE:
                 raise
@@ -107,7 +113,8 @@ def _open(walk: Walk, *, create: bool) -> int | None:
             make_private(walk, folder)
         except BaseException as error:
             os.close(folder)
-            if is_new or not isinstance(error, NotPrivate) or not _remove_if_empty(walk):
+            may_replace = isinstance(error, NotPrivate) and not is_new
+            if not (may_replace and _remove_if_empty(walk)):
                 raise
         else:
             return folder
@@ -134,26 +141,36 @@ def _remove_if_empty(walk: Walk) -> bool:
 
 def make_private(walk: Walk, folder: int) -> None:
     """Correct the mode if others could only read, or the server lacks a permission. Raises NotPrivate."""
-    found = os.fstat(folder)
-    if found.st_uid == os.geteuid() and ~found.st_mode & stat.S_IRWXU:
+    status = os.fstat(folder)
+    lacks_permission = (status.st_mode & stat.S_IRWXU) != stat.S_IRWXU
+    if status.st_uid == os.geteuid() and lacks_permission:
         with contextlib.suppress(OSError):
-            os.fchmod(folder, stat.S_IMODE(found.st_mode) | stat.S_IRWXU)
-        found = os.fstat(folder)
-    if found.st_uid == os.geteuid() and not found.st_mode & OTHERS:
+            os.fchmod(folder, stat.S_IMODE(status.st_mode) | stat.S_IRWXU)
+        status = os.fstat(folder)
+    if status.st_uid == os.geteuid() and not status.st_mode & OTHERS:
         return
+
+    # Some file systems give all files the same owner or mode. A probe shows that, but only for its own mount.
     is_mount = mount_of(folder) != mount_of(walk.folder)
-    probe = _Probe(os.geteuid(), has_modes=True) if is_mount else _probe(walk, found)
-    if found.st_uid != probe.owner:
-        raise _refusal(walk, found, probe.owner)
-    if probe.has_modes and found.st_mode & OTHERS:
-        if not _is_unwritable(folder, probe.owner) and os.listdir(folder):
-            raise _refusal(walk, found, probe.owner)
+    probe = _Probe(os.geteuid(), has_modes=True) if is_mount else _probe(walk, status)
+    if status.st_uid != probe.owner:
+        raise _refusal(walk, status, probe.owner)
+    is_open_to_others = probe.has_modes and status.st_mode & OTHERS
+    if not is_open_to_others:
+        return
+
+    may_have_foreign_content = not _is_unwritable(folder, probe.owner) and os.listdir(folder)
+    if may_have_foreign_content:
+        raise _refusal(walk, status, probe.owner)
+    with contextlib.suppress(OSError):
+        os.fchmod(folder, stat.S_IMODE(status.st_mode) & ~OTHERS)
+
+    # Check again, because the chmod may have failed, or another user may have just added a file.
+    if os.fstat(folder).st_mode & OTHERS_WRITE or not _is_unwritable(folder, probe.owner):
+        # Restore the mode. Otherwise the next check would take the folder for private.
         with contextlib.suppress(OSError):
-            os.fchmod(folder, stat.S_IMODE(found.st_mode) & ~OTHERS)
-        if os.fstat(folder).st_mode & OTHERS_WRITE or not _is_unwritable(folder, probe.owner):
-            with contextlib.suppress(OSError):  # another user has just put something into it
-                os.fchmod(folder, stat.S_IMODE(found.st_mode))
-            raise _refusal(walk, found, probe.owner)
+            os.fchmod(folder, stat.S_IMODE(status.st_mode))
+        raise _refusal(walk, status, probe.owner)
 
 
 def _is_unwritable(folder: int, owner: int) -> bool:
@@ -163,21 +180,22 @@ def _is_unwritable(folder: int, owner: int) -> bool:
         for name in files:
             with contextlib.suppress(FileNotFoundError):
                 states.append(os.stat(name, dir_fd=inner, follow_symlinks=False))
-        if any(found.st_uid != owner or found.st_mode & OTHERS_WRITE for found in states):
+        if any(status.st_uid != owner or status.st_mode & OTHERS_WRITE for status in states):
             return False
     return True
 
 
-def _refusal(walk: Walk, found: os.stat_result, owner: int) -> NotPrivate:
-    if found.st_uid != owner:
-        return NotPrivate(walk, f"belongs to the user {found.st_uid} and not to the server", owner)
-    return NotPrivate(walk, f"has mode {stat.S_IMODE(found.st_mode):o} instead of 700", owner)
+def _refusal(walk: Walk, status: os.stat_result, owner: int) -> NotPrivate:
+    if status.st_uid != owner:
+        return NotPrivate(walk, f"belongs to the user {status.st_uid} and not to the server", owner)
+    return NotPrivate(walk, f"has mode {stat.S_IMODE(status.st_mode):o} instead of 700", owner)
 
 
 def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
     """Create a file next to the folder of drafts. No other user can change its owner or its mode."""
     state = (mount_of(walk.folder), drafts.st_ino, drafts.st_uid, drafts.st_mode, os.geteuid())
-    if (probe := _probes.get(state)) is not None:
+    probe = _probes.get(state)
+    if probe is not None:
         return probe
     name = STRAY + os.urandom(16).hex()
     try:
@@ -187,16 +205,19 @@ def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
     try:
         with contextlib.suppress(OSError):  # an inherited ACL of NFS or ZFS can add permissions
             os.fchmod(file, 0o600)
-        found = os.fstat(file)
+        status = os.fstat(file)
     finally:
         os.close(file)
         with contextlib.suppress(OSError):
             os.unlink(name, dir_fd=walk.folder)
     if len(_probes) >= MAX_PROBES:
         _probes.clear()
-    probe = _probes[state] = _Probe(found.st_uid, has_modes=not found.st_mode & OTHERS)
-    if probe != (os.geteuid(), True) and found.st_dev not in _warned:
-        _warned.add(found.st_dev)
+    probe = _Probe(status.st_uid, has_modes=not status.st_mode & OTHERS)
+    _probes[state] = probe
+
+    keeps_files_private = probe.owner == os.geteuid() and probe.has_modes
+    if not keeps_files_private and status.st_dev not in _warned:
+        _warned.add(status.st_dev)
         log.warning(
             "the file system of %s does not preserve the %s of files, so other users may be able to read or "
             "change unfinished uploads",
@@ -206,8 +227,8 @@ def _probe(walk: Walk, drafts: os.stat_result) -> _Probe:
     return probe
 
 
-def is_own(found: os.stat_result, folder: os.stat_result) -> bool:
-    """Whether a part or an upload has the owner of its folder of drafts, and no other can write a part."""
+def is_own(status: os.stat_result, folder: os.stat_result) -> bool:
+    """Whether a part or upload has the owner of its folder of drafts, and no other user can write a part."""
     has_modes = not folder.st_mode & OTHERS
-    is_writable = has_modes and stat.S_ISREG(found.st_mode) and found.st_mode & OTHERS_WRITE
-    return found.st_uid == folder.st_uid and not is_writable
+    is_writable = has_modes and stat.S_ISREG(status.st_mode) and status.st_mode & OTHERS_WRITE
+    return status.st_uid == folder.st_uid and not is_writable

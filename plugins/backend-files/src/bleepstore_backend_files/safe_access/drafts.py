@@ -37,7 +37,8 @@ class Draft:
 
     def __init__(self, root: Root, place: Segments, sibling: Draft | None = None) -> None:
         """Create the file in the folder of drafts in ``place``, which ``sibling`` may have just checked."""
-        self.id = self.name = os.urandom(16).hex()
+        self.id = os.urandom(16).hex()
+        self.name = self.id
         self._root = root
         self._place = place
         self._file: int | None = None
@@ -85,7 +86,7 @@ class Draft:
         return self.name != self.id
 
     def status(self) -> os.stat_result:
-        """The state of the file with the draft's name. Raises NotPrivate, and OSError if it is another."""
+        """The state of the draft. Raises NotPrivate, and OSError if another file has its name."""
         if not self.is_stray:
             folder = os.fstat(self.folder)
             if folder.st_uid != os.geteuid() or folder.st_mode & 0o077:
@@ -93,19 +94,19 @@ class Draft:
                     if walk is None:
                         raise FileNotFoundError(errno.ENOENT, "another program has moved the folder")
                     make_private(walk, self.folder)
-        found = os.stat(self.name, dir_fd=self.folder, follow_symlinks=False)
-        self._compare(found)
-        return found
+        status = os.stat(self.name, dir_fd=self.folder, follow_symlinks=False)
+        self._compare(status)
+        return status
 
-    def _compare(self, found: os.stat_result) -> None:
-        if self._inode not in (None, found.st_ino):
+    def _compare(self, status: os.stat_result) -> None:
+        if self._inode not in (None, status.st_ino):
             raise BlockingIOError(errno.EAGAIN, "another program has replaced the temporary file")
 
     def move_to(self, folder: int) -> None:
         """Make the draft a private stray in a folder. It must then get its attribute and be synced again."""
         name = STRAY + self.id
         source = self.file
-        self.status()
+        self.status()  # raises if the draft may have been replaced
         with contextlib.suppress(OSError):
             os.fchmod(source, 0o600)
         try:
@@ -116,7 +117,8 @@ class Draft:
             copy = _copy(source, folder, name)
             with contextlib.suppress(OSError):
                 self.remove()
-            self._file = source = copy
+            self._file = copy
+            source = copy
         old = self.folder
         self._folder = os.dup(folder)
         self.name = name
@@ -125,7 +127,8 @@ class Draft:
 
     def close(self) -> None:
         """Close the file before it is renamed: NFS and FUSE keep a name of an open file."""
-        file, self._file = self._file, None
+        file = self._file
+        self._file = None
         if file is not None:
             os.close(file)
 
@@ -141,7 +144,8 @@ class Draft:
         """Close all descriptors. Idempotent."""
         with contextlib.suppress(OSError):
             self.close()
-        folder, self._folder = self._folder, None
+        folder = self._folder
+        self._folder = None
         if folder is not None:
             os.close(folder)
 
@@ -170,9 +174,11 @@ def _copy(source: int, folder: int, name: str) -> int:
 
 def is_draft(folders: Segments, name: str) -> bool:
     """Whether a file is a draft, a part or a lock of the server."""
-    return bool(
-        STRAY_NAME.fullmatch(name) or (DRAFTS in folders and (OWN_NAME.fullmatch(name) or name == LOCK))
-    )
+    if STRAY_NAME.fullmatch(name):
+        return True
+    if DRAFTS not in folders:
+        return False
+    return OWN_NAME.fullmatch(name) is not None or name == LOCK
 
 
 def remove_abandoned(root: Root, place: Segments, active: set[str]) -> None:
@@ -182,11 +188,12 @@ def remove_abandoned(root: Root, place: Segments, active: set[str]) -> None:
             return
         for name in filter(OWN_NAME.fullmatch, os.listdir(walk.folder)):  # noqa: PTH208 - a descriptor
             with contextlib.suppress(OSError):
-                if (found := walk.look(name)) is None or not stat.S_ISDIR(found.st_mode):
+                status = walk.look(name)
+                if status is None or not stat.S_ISDIR(status.st_mode):
                     remove_if_abandoned(walk.folder, name, active)
-                elif time.time() - found.st_ctime > GRACE:
+                elif time.time() - status.st_ctime > GRACE:
                     _remove_strays(walk.folder, name, active)
-                    os.rmdir(name, dir_fd=walk.folder)
+                    os.rmdir(name, dir_fd=walk.folder)  # it fails if the upload has parts
 
 
 def _remove_strays(drafts: int, upload: str, active: set[str]) -> None:
@@ -211,19 +218,23 @@ def remove_if_abandoned(folder: int, name: str, active: Collection[str] = ()) ->
 
     ``active`` has the ids of the drafts of this process.
     """
-    found = os.stat(name, dir_fd=folder, follow_symlinks=False)
-    age = time.time() - found.st_ctime
-    if name.removeprefix(STRAY) in active or age <= GRACE or not stat.S_ISREG(found.st_mode):
+    status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+    age = time.time() - status.st_ctime
+    if name.removeprefix(STRAY) in active or age <= GRACE or not stat.S_ISREG(status.st_mode):
         return False
-    with contextlib.suppress(PermissionError):  # it has got the permissions of its object, so it is complete
+
+    # A running write locks its draft. If the draft cannot be opened, it already has the permissions of its
+    # object, so it is complete.
+    with contextlib.suppress(PermissionError):
         file = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
         try:
             if not lock(file, shared=True, strict=True):
                 return False
-        except PermissionError:
+        except PermissionError:  # SMB reports a locked file with EACCES
             return False
         except OSError:
-            if age <= GRACE_WITHOUT_LOCKS and found.st_ctime > _STARTED:
+            # The file system has no locks. Another worker of this server may still write a recent draft.
+            if age <= GRACE_WITHOUT_LOCKS and status.st_ctime > _STARTED:
                 return False
         finally:
             os.close(file)

@@ -31,35 +31,45 @@ def remove_empty_folders(parent: Walk, name: str, mounts: Mounts) -> bool:
 
 
 def _visit(parent: Walk, top: str, mounts: Mounts, *, remove: bool) -> bool:
+    """Whether ``top`` is a tree of empty folders. With ``remove``, whether all of them were removed."""
     mount_points = {path.casefold() for path in mounts.mounts_in(parent.path[0])}
     is_empty = True
-    allowed = MAX_NAMES
+    names_left = MAX_NAMES
     mount = parent.mount()
     # Each folder on the path, with its names that are not visited yet.
     levels = [(os.fstat(parent.folder), [top])]
     with parent.branch() as walk:
-        while (is_empty or remove) and (levels[-1][1] or len(levels) > 1):
+        # A check ends at the first content. A removal continues with the other folders.
+        while is_empty or remove:
             status, names = levels[-1]
-            if not names:
+            if not names and len(levels) == 1:
+                break  # the walk is back in `parent`
+
+            if not names:  # all names in this folder were visited
                 levels.pop()
                 name = walk.path[-1]
-                if not _leave(walk, levels[-1][0]):
+                outer_status, _ = levels[-1]
+                if not _leave(walk, outer_status):  # another program has moved or removed the folder
                     return not parent.has_entry(top)
-                is_empty &= not remove or _remove(walk, name)
+                if remove and not _remove(walk, name):
+                    is_empty = False
                 continue
+
             name = names.pop()
             if mount_points and "/".join((*walk.path, name)).casefold() in mount_points:
                 is_empty = False
             elif not _enter(walk, name):
-                is_empty &= not walk.has_entry(name)
+                if walk.has_entry(name):  # a file, an excluded name or an unreadable folder
+                    is_empty = False
             elif walk.mount() != mount:
                 is_empty = False
                 if not _leave(walk, status):
                     break
             else:
                 with os.scandir(walk.folder) as entries:
-                    names = [entry.name for entry in islice(entries, allowed + 1)]
-                if (allowed := allowed - len(names)) < 0:
+                    names = [entry.name for entry in islice(entries, names_left + 1)]
+                names_left -= len(names)
+                if names_left < 0:
                     return False
                 levels.append((os.fstat(walk.folder), names))
     return is_empty

@@ -41,9 +41,9 @@ class FolderIdentity:
         self._accepted: tuple[object, ...] = ()
         """Device and inode of the folder, and the record that they were compared with."""
 
-    def is_accepted(self, found: os.stat_result) -> bool:
+    def is_accepted(self, status: os.stat_result) -> bool:
         """Whether :meth:`compare` has accepted this folder. It makes no system call."""
-        return not self._record.is_stored or self._accepted == _state(found, self._record.identity)
+        return not self._record.is_stored or self._accepted == _state(status, self._record.identity)
 
     def compare(self, *, accept: bool = False) -> str | None:
         """Why the folder looks as if it were not mounted. If it does not, or with ``accept``, record it."""
@@ -52,22 +52,27 @@ class FolderIdentity:
         known = self._record.current_identity()
         old = known.sample if known else {}
         with Walk(self._root) as walk:
-            found = os.fstat(walk.folder)
-            now = Identity(found.st_ino, walk.is_mount(), dict(_existing(old, walk.folder)))
-            if known and not accept and (loss := self._loss(now, known)):
-                return loss
+            status = os.fstat(walk.folder)
+            now = Identity(status.st_ino, walk.is_mount(), dict(_existing(old, walk.folder)))
+            if known and not accept:
+                loss = self._loss(now, known)
+                if loss:
+                    return loss
             sample = _renewed(walk, now.sample, is_complete=now.sample.keys() == old.keys())
-        if not (known or accept or sample) and self._has_lost_buckets():
+
+        is_unknown_and_empty = not known and not sample
+        if is_unknown_and_empty and not accept and self._has_lost_buckets():
             return "has lost all its files at once, as if it were not mounted"
-        if known and now[:2] == known[:2] and sample.keys() == old.keys():
+        if known and _is_same_folder(now, known) and sample.keys() == old.keys():
             sample = old  # a file that keeps changing must not cause a write in each round
         self._record.update({}, identity=[now.inode, now.is_mount], sample=sample)
-        self._accepted = _state(found, now)
+        self._accepted = _state(status, now)
         return None
 
     def note_change(self) -> None:
         """Renew the sample if it no longer identifies the folder. Each round of scans also renews it."""
-        if (known := self._record.current_identity()) and _is_visible(known.sample):
+        known = self._record.current_identity()
+        if known and _is_visible(known.sample):
             files = _existing(known.sample, top=f"{self._root}/")
             if _has_sample(files, known.sample):
                 return
@@ -76,7 +81,7 @@ class FolderIdentity:
 
     @staticmethod
     def _loss(now: Identity, known: Identity) -> str | None:
-        if now[:2] == known[:2] or _has_sample(now.sample.items(), known.sample):
+        if _is_same_folder(now, known) or _has_sample(now.sample.items(), known.sample):
             return None
         if known.is_mount and not now.is_mount and now.inode != known.inode:
             return "is no longer mounted"
@@ -94,8 +99,12 @@ class FolderIdentity:
         return bool(buckets)
 
 
-def _state(found: os.stat_result, known: Identity | None) -> tuple[object, ...]:
-    return found.st_dev, found.st_ino, known and known[:2]
+def _is_same_folder(now: Identity, known: Identity) -> bool:
+    return now.inode == known.inode and now.is_mount == known.is_mount
+
+
+def _state(status: os.stat_result, known: Identity | None) -> tuple[object, ...]:
+    return status.st_dev, status.st_ino, known and known[:2]
 
 
 def _existing(
@@ -104,17 +113,21 @@ def _existing(
     """The paths that are files, each with its size and mtime."""
     for path in paths:
         with contextlib.suppress(OSError):
-            if stat.S_ISREG((found := os.lstat(top + path, dir_fd=folder)).st_mode):
-                yield path, [found.st_size, found.st_mtime_ns]
+            status = os.lstat(top + path, dir_fd=folder)
+            if stat.S_ISREG(status.st_mode):
+                yield path, [status.st_size, status.st_mtime_ns]
 
 
 def _has_sample(files: Iterable[tuple[str, list[int]]], sample: Sample) -> bool:
     """Whether more than half of the sample exists, or one file of it with its size and date."""
     # One name proves nothing, because a job may have written its usual file below the mount point.
-    return any(
-        number > len(sample) / 2 or is_copy_of((sample[path][0], sample[path][1]), (size, mtime))
-        for number, (path, (size, mtime)) in enumerate(files, 1)
-    )
+    for existing, (path, (size, mtime)) in enumerate(files, 1):
+        if existing > len(sample) / 2:
+            return True
+        known_size, known_mtime = sample[path]
+        if is_copy_of((known_size, known_mtime), (size, mtime)):
+            return True
+    return False
 
 
 def _is_visible(sample: Sample) -> bool:
@@ -162,7 +175,8 @@ def _files_and_folders(walk: Walk, *, hidden: bool) -> tuple[list[str], list[str
             if entry.is_dir(follow_symlinks=False):
                 folders.append(entry.name)
             elif walk.path and entry.is_file(follow_symlinks=False):
-                path = "/".join((*walk.path[walk.root.bucket is not None :], entry.name))
+                parents = walk.path if walk.root.bucket is None else walk.path[1:]
+                path = "/".join((*parents, entry.name))
                 if len(os.fsencode(path)) <= MAX_PATH:
                     files.append(path)
                 if len(files) == SAMPLE_SIZE:
@@ -176,7 +190,8 @@ def _advance(walk: Walk, waiting: list[list[str]]) -> bool:
         waiting.pop()
         if not waiting:
             return False
-        inner, walk.folder = walk.folder, os.open("..", os.O_RDONLY, dir_fd=walk.folder)
+        inner = walk.folder
+        walk.folder = os.open("..", os.O_RDONLY, dir_fd=inner)
         os.close(inner)
         walk.path.pop()
     return True

@@ -67,7 +67,8 @@ class Mounts:
         if not self._root.path.is_dir():
             raise StoreMismatch(f"{self._root} is not a folder: create or mount it")
         owner, version = self._read_mark()
-        if owner not in (None, store_id) and not self._read_only:
+        has_other_owner = owner not in (None, store_id)
+        if has_other_owner and not self._read_only:
             hint = "mount the folder if it is not mounted. Otherwise " if self._record.was_marked() else ""
             raise StoreMismatch(
                 f"{self._root} is served by the store {owner}: {hint}use its data directory, or serve the "
@@ -81,19 +82,26 @@ class Mounts:
                 f"{self._root} has no marker for this store: mount the folder. If only the marker was "
                 f"deleted, recreate it: `mkdir -p {folder} && echo '{store_id} {self._version}' > {mark}`"
             )
-        if self._record.only_bucket() != self._root.bucket:  # the core allows it if there is no bucket
-            self._record.update(
-                dict.fromkeys(self._record.folders()), as_bucket=self._root.bucket, identity=None
-            )
-        if self.identity.compare():  # the mark may be an old one, below the mount point
+
+        if self._record.only_bucket() != self._root.bucket:
+            # The layout has changed, which the core allows if there is no bucket. Forget all folders.
+            forgotten = dict.fromkeys(self._record.folders())
+            self._record.update(forgotten, as_bucket=self._root.bucket, identity=None)
+
+        seems_unmounted = self.identity.compare()
+        if seems_unmounted:  # the mark may be an old one, below the mount point
             self._store = store_id if self._record.was_marked() else None
             return
-        if version != self._version and not self._read_only and not self._losses() and self._is_free():
+
+        needs_mark = version != self._version and not self._read_only
+        if needs_mark and not self._losses() and self._is_free():
             with contextlib.suppress(OSError):  # maybe only the buckets are writable
                 self._write_mark(store_id)
         self._store = store_id if self.owner() == store_id else None
-        first = self._settings() if self._record.was_marked() is None else {}
-        self._record.update({}, marked=bool(self._store), **first)
+
+        is_first_start = self._record.was_marked() is None
+        settings = self._settings() if is_first_start else {}
+        self._record.update({}, marked=bool(self._store), **settings)
 
     def record_server(self) -> None:
         """Lock the folder, and record it with the mode of the server, which commands use. Raises ReadOnly."""
@@ -147,7 +155,9 @@ class Mounts:
 
     def _has_lost_mark(self) -> bool:
         was_marked = self._record.was_marked()
-        return not any(content_of(self._root.path)) if was_marked is None else was_marked
+        if was_marked is None:  # no start is recorded, so only an empty folder suggests a missing mount
+            return not any(content_of(self._root.path))
+        return was_marked
 
     def claim(self, store_id: str) -> None:
         """Write another store id to the mark, if there is one."""
@@ -187,7 +197,8 @@ class Mounts:
     def require(self, path: Segments = ()) -> None:
         """Check that the folders from the root to ``path`` are the ones that had files. Raises NotMounted."""
         folders = self._record.folders()
-        if loss := self._own_loss():
+        loss = self._own_loss()
+        if loss:
             if self._lock is not None:
                 self._lock.release()  # after `umount --lazy`, it would keep the drive in use
             raise NotMounted(f"{self._root} {loss}")
@@ -197,8 +208,9 @@ class Mounts:
         if not self._has_mark():
             return f"is not mounted, or its marker {RESERVED}/store was deleted"
         with contextlib.suppress(FileNotFoundError, NotADirectoryError):
-            if stat.S_ISDIR((found := self._root.path.stat()).st_mode):
-                return None if self.identity.is_accepted(found) else self.identity.compare()
+            status = self._root.path.stat()
+            if stat.S_ISDIR(status.st_mode):
+                return None if self.identity.is_accepted(status) else self.identity.compare()
         return "is missing"
 
     def _has_mark(self) -> bool:
@@ -210,7 +222,8 @@ class Mounts:
             return True
         with contextlib.suppress(StoreMismatch):
             if self.owner() == self._store:
-                self._accepted_mark = state if state == self._mark_state() else None
+                was_stable_during_read = state == self._mark_state()
+                self._accepted_mark = state if was_stable_during_read else None
                 return True
         return False
 
@@ -235,7 +248,10 @@ class Mounts:
         name = ""
         for segment in path:
             name = f"{name}/{segment}" if name else segment
-            if name in folders and (loss := self._loss_at(name, folders[name])):
+            if name not in folders:
+                continue
+            loss = self._loss_at(name, folders[name])
+            if loss:
                 raise NotMounted(f"{self._root / name} {loss}")
 
     def require_any_folder(self) -> None:
@@ -255,7 +271,11 @@ class Mounts:
                 return self._loss(walk, known)
             if self._root.hides_any(name.split("/"), caseless=True):
                 return None
-            if known.is_mount or (self._store is None and not self._has_unchanged_bucket()):
+            if known.is_mount:
+                return "is missing"
+            # The user may have removed an ordinary folder. The mark or another bucket must prove that the
+            # served folder is mounted.
+            if self._store is None and not self._has_unchanged_bucket():
                 return "is missing"
         return None
 
@@ -269,7 +289,8 @@ class Mounts:
         """Whether a bucket that is not a mount has its inode and files. Then the served folder is mounted."""
         folders = self._record.folders()
         for entry in self._root.path.iterdir():
-            if (known := folders.get(entry.name)) is not None and not known.is_mount:
+            known = folders.get(entry.name)
+            if known is not None and not known.is_mount:
                 with contextlib.suppress(OSError), opened(self._root, (entry.name,)) as walk:
                     if walk and os.fstat(walk.folder).st_ino == known.inode and not walk.is_empty():
                         return True
@@ -281,9 +302,11 @@ class Mounts:
             may_be_lost = False
         elif known.is_mount and not walk.is_mount():
             return "is no longer mounted"
-        else:  # next to the mark, an ordinary folder is another one after `rm -r` and `mkdir`
+        else:
+            # If the mark is present, the new inode of an ordinary folder only means `rm -r` and `mkdir`.
             may_be_lost = self._store is None or walk.is_mount()
-        needs_files = may_be_lost or (self._read_only and len(walk.path) == 1)
+        is_read_only_bucket = self._read_only and len(walk.path) == 1
+        needs_files = may_be_lost or is_read_only_bucket
         # A desktop also writes into a bare mount point. In the known folder, its files may be all there was.
         if needs_files and walk.is_empty(count_system_files=is_same_folder):
             return "has lost all its files at once, as if it were not mounted"
@@ -324,7 +347,8 @@ class Mounts:
         name = "/".join(walk.path)
         is_mount = walk.is_mount() and not self._is_served_folder(walk)
         known = self._record.folders().get(name)
-        if known is not None and (loss := self._loss(walk, known)):
+        loss = None if known is None else self._loss(walk, known)
+        if loss:
             raise NotMounted(f"{self._root / name} {loss}")
         if is_mount or (len(walk.path) == 1 and not walk.is_empty()):
             self._record.update({name: Known(os.fstat(walk.folder).st_ino, is_mount)})

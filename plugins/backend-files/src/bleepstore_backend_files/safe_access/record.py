@@ -1,4 +1,4 @@
-"""The file in the data directory that has what the store knows about the served folder.
+"""The file in the data directory that records the state of the served folder.
 
 It also has the settings, from which the core configures commands such as ``rescan``.
 """
@@ -133,7 +133,8 @@ class Record:
             if _state_of(self._file) == self._loaded:  # without the lock, for which all writes would queue
                 return
         with self._lock, contextlib.suppress(FileNotFoundError):
-            if (state := _state_of(self._file)) == self._loaded:
+            state = _state_of(self._file)
+            if state == self._loaded:
                 return
             try:
                 fields = json.loads(self._file.read_bytes())
@@ -160,5 +161,5 @@ class Record:
 
 
 def _state_of(file: Path) -> tuple[int, ...]:
-    found = file.stat()
-    return found.st_ino, found.st_size, found.st_mtime_ns
+    status = file.stat()
+    return status.st_ino, status.st_size, status.st_mtime_ns

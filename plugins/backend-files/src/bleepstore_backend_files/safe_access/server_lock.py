@@ -50,17 +50,20 @@ class ServerLock:
         self._files: list[int] = []
         self._held: tuple[Path, os.stat_result] | None = None
         """The locked file. If there is none, the served folder."""
-        self._has_warned = self._is_closed = False
+        self._has_warned = False
+        self._is_closed = False
 
     def hold(self, *, again: bool = False, create: bool = True) -> None:
         """Take the lock, unless this process has it in the present folder. Raises ReadOnly, NotMounted.
 
-        ``again``: even if the last attempt has found no place for it. ``create``: the file, if it is missing.
+        ``again``: try even if the last attempt found no place for the lock file.
+        ``create``: create that file if it is missing.
         """
         with self._mutex:
             if self._held is not None and (self._files or not again):
+                held_path, held_status = self._held
                 with contextlib.suppress(OSError):
-                    if os.path.samestat(self._held[0].stat(), self._held[1]):
+                    if os.path.samestat(held_path.stat(), held_status):
                         return
             self._release()
             if not self._is_closed:
@@ -89,7 +92,8 @@ class ServerLock:
         # A server that cannot write next to the mark has its lock in a bucket, so look there first.
         self._held = self._root.path, self._root.path.stat()
         cause = None
-        for create in (False, True) if may_create else (False,):
+        passes = (False, True) if may_create else (False,)
+        for create in passes:
             if create:  # the file may be missing because the folder was unmounted just now
                 self._require_mount()
             for place in self._places():
@@ -140,19 +144,20 @@ class ServerLock:
             with contextlib.ExitStack() as stack:
                 file = self._open(folder, path)
                 stack.callback(os.close, file)
-                found = os.fstat(file)
+                status = os.fstat(file)
                 if self._flock(file, shared=False):
-                    if found.st_nlink > 1:  # its other name may be a file of the user
+                    if status.st_nlink > 1:  # its other name may be a file of the user
                         os.unlink(LOCK, dir_fd=folder)
                         continue
                     _write(file, f"{name}\n{self._directory.absolute()} on {os.uname().nodename}")
                 # The change to a shared lock is not atomic. A server in between has written its name.
                 if self._flock(file, shared=True):
-                    other, _, holder = os.pread(file, 1024, 0).decode(errors="replace").partition("\n")
-                    if other in (name, ""):  # a full disk leaves it empty
+                    content = os.pread(file, 1024, 0).decode(errors="replace")
+                    written_name, _, holder = content.partition("\n")
+                    if written_name in (name, ""):  # a full disk leaves it empty
                         stack.pop_all()
                         self._files.append(file)
-                        self._held = path, found
+                        self._held = path, status
                         return
                     if attempt:  # the first time, the lock may have been that of another process that asks
                         break
@@ -194,11 +199,11 @@ class ServerLock:
 
     def _name(self) -> str:
         """Identifies the data directory. No copy has the same name, not even on a clone of the machine."""
-        found = self._directory.stat()
+        status = self._directory.stat()
         machine = os.uname().nodename
         with contextlib.suppress(OSError):  # it is also the same in all containers
             machine = _BOOT_ID.read_text().strip()
-        return f"{machine} {found.st_dev} {found.st_ino}"
+        return f"{machine} {status.st_dev} {status.st_ino}"
 
     def _warn(self, cause: str | None) -> None:
         if not self._has_warned:
@@ -212,9 +217,13 @@ def _give_to_writers(file: int, folder: os.stat_result) -> None:
     for user, group in ((-1, folder.st_gid), (folder.st_uid, -1)):
         with contextlib.suppress(OSError):
             os.fchown(file, user, group)
-    writers = folder.st_mode & (0o022 if os.fstat(file).st_gid == folder.st_gid else 0o002)
+
+    has_group_of_folder = os.fstat(file).st_gid == folder.st_gid
+    candidates = (stat.S_IWGRP | stat.S_IWOTH) if has_group_of_folder else stat.S_IWOTH
+    write_bits = folder.st_mode & candidates
+    read_bits = write_bits << 1
     with contextlib.suppress(OSError):
-        os.fchmod(file, 0o600 | writers | writers << 1)
+        os.fchmod(file, 0o600 | write_bits | read_bits)
 
 
 def _write(file: int, text: str) -> None:

@@ -31,10 +31,17 @@ NOT_THERE = frozenset(
 class Walk:
     """One open folder, which begins at the served one. Use it in ``with``."""
 
-    def __init__(self, root: Root) -> None:
+    def __init__(self, root: Root, start: Walk | None = None) -> None:
+        """Open the served folder, or else the current folder of the walk ``start``."""
         self.root = root
-        self.folder = os.open(root.path, os.O_RDONLY | os.O_DIRECTORY)
-        self.path: list[str] = []
+        self.path: list[str]
+        self.folder: int
+        if start is None:
+            self.path = []
+            self.folder = os.open(root.path, os.O_RDONLY | os.O_DIRECTORY)
+        else:
+            self.path = list(start.path)
+            self.folder = os.dup(start.folder)
 
     def __enter__(self) -> Walk:
         return self
@@ -44,15 +51,12 @@ class Walk:
 
     def branch(self) -> Walk:
         """Another walk, which begins at this folder."""
-        other = Walk.__new__(Walk)
-        other.root = self.root
-        other.path = list(self.path)
-        other.folder = os.dup(self.folder)
-        return other
+        return Walk(self.root, start=self)
 
     def leave(self, parent: os.stat_result) -> bool:
         """Go up. ``False``: another program has moved the folder, and the walk must end."""
-        inner, self.folder = self.folder, os.open("..", _FOLDER, dir_fd=self.folder)
+        inner = self.folder
+        self.folder = os.open("..", _FOLDER, dir_fd=inner)
         os.close(inner)
         self.path.pop()
         return os.path.samestat(parent, os.fstat(self.folder))
@@ -62,6 +66,7 @@ class Walk:
         parents = self.path if parents is None else parents
         if not self.root.hides(parents, name, caseless=True):
             return False
+        # A name that differs from an excluded one only in case is hidden if the file system ignores case.
         return self.root.hides(parents, name) or ignores_case(self.folder)
 
     def require_names(self, path: Segments) -> None:
@@ -96,7 +101,7 @@ class Walk:
             try:
                 if exact and not is_spelled(self.folder, name):
                     return False
-                self.folder, inner = inner, self.folder
+                self.folder, inner = inner, self.folder  # the swap makes `finally` close the outer folder
             finally:
                 os.close(inner)
             self.path.append(name)
@@ -119,7 +124,7 @@ class Walk:
                 made_folders.remember(self.root, self.path, self.folder)
 
     def look(self, name: str) -> os.stat_result | None:
-        """What has this name in the folder, in any spelling. A link is not followed."""
+        """The status of the entry with this name, in any spelling. A link is not followed."""
         if self.hides(name):
             return None
         try:
@@ -131,26 +136,29 @@ class Walk:
 
     def file(self, name: str) -> os.stat_result | None:
         """The ordinary file with exactly this name."""
-        found = self.look(name)
-        return found if found and stat.S_ISREG(found.st_mode) and is_spelled(self.folder, name) else None
+        status = self.look(name)
+        if status is None or not stat.S_ISREG(status.st_mode):
+            return None
+        return status if is_spelled(self.folder, name) else None
 
     def obstacle(self, name: str, wanted: int = stat.S_IFDIR) -> Unsupported | FileNotFoundError:
         """The error for an entry that is not of the ``wanted`` type. FileNotFoundError: try again."""
         if self.hides(name):
             return self.root.refusal(self.path, name)
-        found = self.look(name)
+        status = self.look(name)
         path = "/".join((*self.path, name))
-        if found is None:
+        if status is None:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just removed {path}")
         if not is_spelled(self.folder, name):
             return Unsupported(f"the file system treats {path} as an existing name with a different spelling")
-        if stat.S_IFMT(found.st_mode) == wanted:
+        if stat.S_IFMT(status.st_mode) == wanted:
             return FileNotFoundError(errno.ENOENT, f"another request or program has just created {path}")
-        return Unsupported(f"{path} is {kind_of(found.st_mode)}, so the name is already taken")
+        return Unsupported(f"{path} is {kind_of(status.st_mode)}, so the name is already taken")
 
     def is_empty(self, *, count_system_files: bool = False) -> bool:
         """Whether the folder has nothing except drafts, system files, and the mark if the bucket has it."""
-        ours = (DRAFTS, RESERVED) if self.root.bucket is not None and len(self.path) == 1 else (DRAFTS,)
+        is_served_folder = self.root.bucket is not None and len(self.path) == 1
+        ours = (DRAFTS, RESERVED) if is_served_folder else (DRAFTS,)
         with os.scandir(self.folder) as entries:
             for entry in entries:
                 if entry.name in ours or STRAY_NAME.fullmatch(entry.name):
@@ -177,13 +185,14 @@ class Walk:
 
     def remove_made_folders(self, depth: int = 1) -> None:
         """Go up and remove the empty folders that the server made. The first ``depth`` segments stay."""
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError):  # rmdir(2) fails at the first folder that is not empty
             while len(self.path) > depth and made_folders.is_made(self.root, self.path, self.folder):
-                inner, self.folder = self.folder, os.open("..", _FOLDER, dir_fd=self.folder)
+                inner = self.folder
+                self.folder = os.open("..", _FOLDER, dir_fd=inner)
                 try:
                     name = self.path.pop()
-                    found = self.look(name)
-                    if found is None or not os.path.samestat(found, os.fstat(inner)):
+                    status = self.look(name)
+                    if status is None or not os.path.samestat(status, os.fstat(inner)):
                         return  # another program has moved it
                 finally:
                     os.close(inner)
@@ -204,7 +213,7 @@ def mount_of(folder: int) -> tuple[int, bytes]:
 
 
 def kind_of(mode: int) -> str:
-    """What an entry of a folder is, for messages."""
+    """The type of an entry of a folder, for messages."""
     kinds = {stat.S_IFREG: "a file", stat.S_IFDIR: "a folder", stat.S_IFLNK: "a symbolic link"}
     return kinds.get(stat.S_IFMT(mode), "a pipe, socket or device")
 

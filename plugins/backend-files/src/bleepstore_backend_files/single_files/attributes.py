@@ -110,14 +110,15 @@ def describe(file: int, target: Target) -> None:
 
 def parse(value: bytes | None) -> Description | None:
     """Decode an attribute. Returns ``None`` if it is missing or invalid: any program can write one."""
-    if value is not None and len(value) <= MAX_SIZE:
-        with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
-            fields = json.loads(value)
-            headers = fields["headers"]
-            metadata = fields["metadata"]
-            written = (index(fields["size"]), index(fields["mtime"])) if "mtime" in fields else None
-            if _fits(headers, HEADERS, _HEADER_VALUE) and _fits(metadata, _NAME, _METADATA_VALUE):
-                return Description(headers, metadata, written)
+    if value is None or len(value) > MAX_SIZE:
+        return None
+    with contextlib.suppress(ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        fields = json.loads(value)
+        headers = fields["headers"]
+        metadata = fields["metadata"]
+        written = (index(fields["size"]), index(fields["mtime"])) if "mtime" in fields else None
+        if _fits(headers, HEADERS, _HEADER_VALUE) and _fits(metadata, _NAME, _METADATA_VALUE):
+            return Description(headers, metadata, written)
     return None
 
 

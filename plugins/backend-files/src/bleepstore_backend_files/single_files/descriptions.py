@@ -40,8 +40,11 @@ class Descriptions:
         description = parse(value)
         before = size_and_date_in(earlier)
         now = size_and_date_in(token)
-        if description is None or not description.fits(before) or description.written == now != before:
-            return False  # it came with the new bytes
+        if description is None or not description.fits(before):
+            return False
+        came_with_new_bytes = description.written == now and now != before
+        if came_with_new_bytes:
+            return False
         if not (is_proven or self._is_outdated(value, earlier)):
             return False
         if self._folder is not None:

@@ -31,7 +31,7 @@ def current_umask() -> int:
 
 
 def as_draft(draft: int) -> None:
-    """Take a draft back: the permissions of a write-protected file do not let its attributes be changed."""
+    """Make a draft private and writable again, because a write-protected file gets no new attributes."""
     _set_owner(draft, os.geteuid(), -1)
     with contextlib.suppress(OSError):
         os.fchmod(draft, 0o600)
@@ -57,8 +57,10 @@ def as_replaced_file(draft: int, folder: int, name: str, old: os.stat_result) ->
         acl, nfs_acl = (attributes.read_at(folder, name, kind) for kind in (ACL, NFS_ACL))
     attributes.write(draft, ACL, acl)
     mode = old.st_mode & 0o777
-    if os.fstat(draft).st_gid != old.st_gid:  # the server's group gets no more than all others had
-        mode &= ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3
+    if os.fstat(draft).st_gid != old.st_gid:
+        # The old group could not be set. The server's group gets no more permissions than other users had.
+        allowed_for_group = (mode & stat.S_IRWXO) << 3
+        mode &= ~stat.S_IRWXG | allowed_for_group
     with contextlib.suppress(OSError):
         os.fchmod(draft, mode)
     if nfs_acl is not None:
@@ -68,10 +70,10 @@ def as_replaced_file(draft: int, folder: int, name: str, old: os.stat_result) ->
 
 def _set_owner(draft: int, user: int, group: int) -> None:
     # These are two calls, because the server may be allowed to set only one of the two.
-    found = os.fstat(draft)
-    if user != found.st_uid:
+    status = os.fstat(draft)
+    if user != status.st_uid:
         with contextlib.suppress(OSError):
             os.fchown(draft, user, -1)
-    if group not in (-1, found.st_gid):
+    if group not in (-1, status.st_gid):
         with contextlib.suppress(OSError):
             os.fchown(draft, -1, group)

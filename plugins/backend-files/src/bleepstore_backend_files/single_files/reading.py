@@ -55,7 +55,8 @@ class OpenFile:
         try:
             wanted = max(min(PIECE, self._end - self._at), 0)
             piece = os.pread(self._descriptor, wanted, self._at) if wanted else b""
-            if (wanted and not piece) or not self._is_unchanged(self._descriptor, first=first):
+            is_truncated = wanted and not piece
+            if is_truncated or not self._is_unchanged(self._descriptor, first=first):
                 raise TokenMismatch(f"{self._blob.name}: another program has changed the file")
         except BaseException:
             self.close()
@@ -73,15 +74,15 @@ class OpenFile:
         for pause in (0, PAUSE):  # a call sets the ctime and the other fields one after the other
             if pause:
                 time.sleep(pause)
-            found = os.fstat(descriptor)
-            token = token_of(found)
+            status = os.fstat(descriptor)
+            token = token_of(status)
             if token == self._token:
                 return True
             place = None if self._place is None else _place_of(descriptor)
             if fingerprint_in(token) != fingerprint_in(self._token):
                 return False
-            # A file that is replaced or deleted keeps its bytes for those who have it open.
-            is_unlinked = not first and not found.st_nlink
+            # A file that is replaced or deleted keeps its bytes while it is open.
+            is_unlinked = not first and not status.st_nlink
             if has_same_bytes(self._token, token) or is_unlinked or place != self._place:
                 if first or token.partition("+")[0] != self._token.partition("+")[0]:
                     self._token = token
@@ -91,7 +92,8 @@ class OpenFile:
 
     def close(self) -> None:
         """Close the file. Idempotent. No thread may be reading."""
-        descriptor, self._descriptor = self._descriptor, None
+        descriptor = self._descriptor
+        self._descriptor = None
         if descriptor is not None:
             os.close(descriptor)
 
@@ -119,7 +121,8 @@ class FileReader(BlobReader):
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the pieces."""
-        piece, self._first = self._first, b""
+        piece = self._first
+        self._first = b""
         if piece:
             yield piece
         del piece

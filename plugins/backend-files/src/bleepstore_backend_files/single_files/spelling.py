@@ -17,13 +17,13 @@ MAX_PARENTS = 16
 
 
 def is_spelled(folder: int, name: str) -> bool:
-    """Whether a name that the folder accepts is the very name of its entry."""
+    """Whether a name that the folder accepts is the exact name of its entry."""
     if not _may_be_alias(folder, name):
         return True
-    found = os.fstat(folder)
-    if time.time() - max(found.st_mtime, found.st_ctime) <= COARSEST_CLOCK:
+    status = os.fstat(folder)
+    if time.time() - max(status.st_mtime, status.st_ctime) <= COARSEST_CLOCK:
         return name in os.listdir(folder)
-    names = _known_names((found.st_dev, found.st_ino, found.st_mtime_ns, found.st_ctime_ns))
+    names = _known_names((status.st_dev, status.st_ino, status.st_mtime_ns, status.st_ctime_ns))
     if name not in names:
         names.update(os.listdir(folder))
     return name in names
@@ -33,14 +33,17 @@ def ignores_case(folder: int) -> bool:
     """Whether a folder takes ``A`` for ``a``. If its names do not show that, those above it must."""
     with contextlib.ExitStack() as descriptors, contextlib.suppress(OSError):
         for step in (".", *[".."] * MAX_PARENTS):  # the caller may be listing its own descriptor
-            device, folder = os.fstat(folder).st_dev, os.open(step, os.O_RDONLY, dir_fd=folder)
+            device = os.fstat(folder).st_dev
+            folder = os.open(step, os.O_RDONLY, dir_fd=folder)
             descriptors.callback(os.close, folder)
             if os.fstat(folder).st_dev != device:
                 break
             names = set(os.listdir(folder))  # noqa: PTH208 - it is a descriptor
-            others = (name.swapcase() for name in names if name.isascii())
-            if (other := next((other for other in others if other not in names), None)) is not None:
-                return os.access(other, os.F_OK, dir_fd=folder, follow_symlinks=False)
+            for name in names:
+                swapped = name.swapcase()
+                if name.isascii() and swapped not in names:
+                    # No entry has this spelling, so it is found only if the file system ignores case.
+                    return os.access(swapped, os.F_OK, dir_fd=folder, follow_symlinks=False)
     return True
 
 

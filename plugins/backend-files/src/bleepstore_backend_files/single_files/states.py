@@ -20,14 +20,19 @@ token_fields = attrgetter(
 )
 
 
-def fingerprint_of(found: os.stat_result) -> str:
+def fingerprint_of(status: os.stat_result) -> str:
     """Inode, size and time of the last write. A rename keeps all three."""
-    return f"{found.st_ino:x}-{found.st_size:x}-{found.st_mtime_ns:x}"
+    return f"{status.st_ino:x}-{status.st_size:x}-{status.st_mtime_ns:x}"
 
 
-def token_of(found: os.stat_result) -> str:
+def token_of(status: os.stat_result) -> str:
     """The fingerprint, the time of the last change, and the fields that can explain a new such time."""
-    return "%x-%x-%x-%x+%x.%x.%x.%x" % token_fields(found)  # noqa: UP031 - an f-string is much slower
+    return "%x-%x-%x-%x+%x.%x.%x.%x" % token_fields(status)  # noqa: UP031 - an f-string is much slower
+
+
+def outdated_token_of(status: os.stat_result) -> str:
+    """A token with the ctime 0. It fits no state of the file, so the file counts as changed."""
+    return f"{fingerprint_of(status)}-0"
 
 
 def fingerprint_in(token: str) -> str:
@@ -56,6 +61,9 @@ def has_same_bytes(recorded: str | None, token: str) -> bool:
 
 def is_copy_of(original: tuple[int, int], copy: tuple[int, int]) -> bool:
     """Whether size and mtime are those of an original, after a program or file system has cut the date."""
-    (size, date) = original
-    cut = original[1] - copy[1]
-    return size == copy[0] and (abs(cut) < FLOAT_ERROR or any(cut == date % tick for tick in TICKS))
+    size, date = original
+    copy_size, copy_date = copy
+    if size != copy_size:
+        return False
+    cut = date - copy_date
+    return abs(cut) < FLOAT_ERROR or any(cut == date % tick for tick in TICKS)
