@@ -1,6 +1,6 @@
 """The step "refresh" of the pipeline, for a store that serves a folder or an existing cloud bucket.
 
-The rows of the request are compared with the folder, but only for a caller who has the right to the result.
+The rows of the request are compared with the folder, but only for a caller who may see the result.
 Other callers cannot find out whether a file exists, and cannot make the server hash files or create rows.
 ``specs/folders.md`` has the rules.
 """
@@ -40,7 +40,9 @@ async def load_with_new_folder(x: Exchange) -> None:
     try:
         await load(x)
     except S3Error as error:
-        if error.code != "NoSuchBucket" or not await _discover_bucket(x, x.bucket_name or ""):
+        if error.code != "NoSuchBucket":
+            raise
+        if await _discover_bucket(x, x.bucket_name or "") is None:
             raise
         await load(x)
 
@@ -59,8 +61,9 @@ async def authorize_before_refresh(x: Exchange) -> None:
     is_missing = x.object is None and x.operation.loads in _OF_OBJECTS
     permission = x.operation.permission
     version = x.query.get("versionId")
-    if not (is_missing and await _may_refresh(x, permission, x.loaded_bucket, x.key or "", version, None)):
-        await authorize(x)
+    if is_missing and await _may_refresh(x, permission, x.loaded_bucket, x.key or "", version, None):
+        return  # `refresh` looks for the file, and the request is authorized after that
+    await authorize(x)
 
 
 async def refresh(x: Exchange) -> bool:
@@ -75,7 +78,8 @@ async def refresh(x: Exchange) -> bool:
         is_plain_get = x.method == "GET" and not (operation.query or operation.headers)
         if row is not None and is_plain_get and _read_notices_changes(x, row):
             return False
-        return await objects.refresh(x.loaded_bucket, x.key or "", row) or row is None
+        has_changed = await objects.refresh(x.loaded_bucket, x.key or "", row)
+        return has_changed or row is None
     if objects.is_read_only and operation.permission.action in CHANGING_ACTIONS:
         raise ReadOnly(READ_ONLY if objects.is_watched else READ_ONLY_BUCKET)
     if operation.source is not None:
@@ -102,15 +106,18 @@ async def _refresh_bucket(x: Exchange, name: str) -> None:
         if not _is_first_account(x):
             raise S3Error("AccessDenied", ONLY_FIRST_ACCOUNT)
         await _discover_bucket(x, name)
-    elif x.method == "HEAD" and not await folder.has_bucket(name) and folder.is_excluded(f"{name}/"):
-        raise S3Error("NoSuchBucket", BucketName=name)  # has_bucket comes first: it can raise NotMounted
+    elif x.method == "HEAD":
+        has_folder = await folder.has_bucket(name)  # asked first, because it can raise NotMounted
+        if not has_folder and folder.is_excluded(f"{name}/"):
+            raise S3Error("NoSuchBucket", BucketName=name)
 
 
 async def _refresh_source(x: Exchange, permission: Permission) -> None:
     """Update the rows that ``load_source`` will read. It tries a ``+`` as a space first."""
     header = x.headers.get("x-amz-copy-source", "")
     metadata = x.services.metadata
-    for literal_plus in (False, True) if "+" in header else (False,):
+    plus_meanings = (False, True) if "+" in header else (False,)
+    for literal_plus in plus_meanings:
         source = parse_copy_source(header, literal_plus=literal_plus)
         key = stored_key(x.services.dialect, source.key)
         bucket, row = await metadata.object(source.bucket, key)
@@ -167,7 +174,9 @@ async def _discover_bucket(x: Exchange, name: str) -> BucketRecord | None:
     objects = _objects(x)
     if not isinstance(objects, FolderObjects):
         return None
-    if not (_is_first_account(x) and is_bucket_name(name) and await objects.folder.has_bucket(name)):
+    if not _is_first_account(x) or not is_bucket_name(name):
+        return None
+    if not await objects.folder.has_bucket(name):
         return None
     return await find_bucket(x.services, name, make=True, is_upstream=True)
 

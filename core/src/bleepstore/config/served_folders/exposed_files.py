@@ -68,7 +68,8 @@ def check_start(
 
     ``searched``: the files that the next start would read if they existed. ``environ``: further variables.
     """
-    if (folder := configured_folder(settings)) is None:
+    folder = configured_folder(settings)
+    if folder is None:
         return
     if is_trial(database):
         folder = folder._replace(read_only=True)
@@ -113,7 +114,8 @@ def _check(
     directory = database.parent
     outside = Path(os.path.realpath(f"{os.path.realpath(folder.path)}-state"))
     elsewhere = f"choose a data directory outside it, as in `{serve_command(outside, folder)}`"
-    if (inner := path_below(folder.path, directory)) is not None:
+    inner = path_below(folder.path, directory)
+    if inner is not None:
         relation = "is inside" if inner else "is also"
         raise ConfigError(f"{folder.path}: the folder to serve {relation} the data directory: {elsewhere}")
     store = (
@@ -126,7 +128,10 @@ def _check(
     exposures = [exposure for file in files for exposure in reach.exposures(file)]
     if not exposures:
         return
-    file, how, names, package = next((one for one in exposures if not one.names), exposures[0])
+
+    # First report an exposure that no excluded name can fix.
+    not_excludable = [exposure for exposure in exposures if not exposure.names]
+    file, how, names, package = (not_excludable or exposures)[0]
     risk = "read it" if file.is_secret else "change what the server reads or runs"
     text = f"{file.name}: {file.path.absolute()} {how}"
     remedy = "move it outside that folder" if names else "use a location that is separate from that folder"
@@ -136,7 +141,7 @@ def _check(
     remedies = [remedy]
     if package is not None:
         remedies.insert(0, _how_to_rename(package))
-    if not any(one.file.is_secret for one in exposures):
+    if not any(exposure.file.is_secret for exposure in exposures):
         remedies.append("serve the folder with --read-only")
     if names:
         remedies.append(_how_to_exclude(reach.excluded, exposures))
@@ -193,6 +198,7 @@ class Reach:
             self._root = folder.path.stat()
 
     def exposures(self, file: ServerFile) -> Iterator[Exposure]:
+        """The ways in which clients can read a secret file, or change any file of the server."""
         if not (file.is_secret or self._is_written):
             return
         try:
@@ -206,10 +212,13 @@ class Reach:
                 yield Exposure(file, "is in a bucket of", names)
         if not self._is_written:
             return
+
+        # Clients can also change what the server reads through a step of its path, or inside its folder.
         changed = file._replace(is_secret=False)
         for step in passed:
             for names in self._names(step):
-                if self._is_served(names, changed, is_folder=not os.path.islink(step)):  # noqa: PTH114 - never raises
+                is_link = os.path.islink(step)  # noqa: PTH114 - never raises
+                if self._is_served(names, changed, is_folder=not is_link):
                     yield Exposure(changed, f"leads through {step} in a bucket of", names)
         inner = path_below(self._folder.path, end) if file.shape in ("tree", "modules") else None
         if inner and file.shape == "tree":
@@ -218,12 +227,14 @@ class Reach:
             yield Exposure(changed, "contains", package=end / inner[0])
 
     def _is_served(self, names: tuple[str, ...], file: ServerFile, *, is_folder: bool) -> bool:
-        if not names or any(name in self.excluded or self._is_excluded(name) for name in names):
+        is_excluded = any(name in self.excluded or self._is_excluded(name) for name in names)
+        if not names or is_excluded:
             return False
         if self._folder.as_bucket:
             return True
         top = names[0]
-        if top.startswith(".") or (len(names) == 1 and not is_folder):
+        is_file_at_top = len(names) == 1 and not is_folder
+        if top.startswith(".") or is_file_at_top:  # neither is in a bucket
             return False
         if file.is_secret or is_bucket_name(top):
             return True
@@ -233,13 +244,16 @@ class Reach:
     def _names(self, path: Path) -> Iterator[tuple[str, ...]]:
         """The names that lead from the folder to a resolved path, also through bind mounts."""
         paths = [path]
-        if (point := self._mount_of(path)) is not None:
+        point = self._mount_of(path)
+        if point is not None:
             device, root = self._mounts[point]
             inner = root / path.relative_to(point)
-            for other, (its_device, its_root) in self._mounts.items():
-                if its_device == device and other != point and inner.is_relative_to(its_root):
-                    alias = other / inner.relative_to(its_root)
-                    paths += [alias] if self._mount_of(alias) == other else []
+            for other_point, (other_device, other_root) in self._mounts.items():
+                is_other_mount_of_device = other_device == device and other_point != point
+                if is_other_mount_of_device and inner.is_relative_to(other_root):
+                    alias = other_point / inner.relative_to(other_root)
+                    if self._mount_of(alias) == other_point:  # otherwise a deeper mount covers it
+                        paths.append(alias)
         return (names for names in map(self._names_below, paths) if names is not None)
 
     def _mount_of(self, path: Path) -> Path | None:
@@ -261,7 +275,8 @@ def _steps(path: Path) -> list[Path]:
     current = Path("/")
     pending = list(reversed(path.parts))
     while pending and len(steps) < MAX_STEPS:
-        if (name := pending.pop()) == "..":
+        name = pending.pop()
+        if name == "..":
             steps.append(current)
             current = current.parent
             continue

@@ -53,7 +53,8 @@ def check_served_store(settings: Settings, database: Path) -> None:
 
 def check_folder_settings(settings: Settings) -> None:
     """Check the settings of a served folder that do not depend on the store. Raises ConfigError."""
-    if (folder := configured_folder(settings)) is None:
+    folder = configured_folder(settings)
+    if folder is None:
         return
     if settings.metadata.engine != "sqlite":
         raise ConfigError(
@@ -83,7 +84,8 @@ def check_only_bucket(settings: Settings, name: str, place: str) -> None:
             f"{setting}: {name!r} is not a valid bucket name, which must have 3 to 63 lowercase letters, "
             f"digits, dots and hyphens, and must not be reserved: {remedy}"
         )
-    if others := sorted(set(configured_buckets(settings)) - {name}):
+    others = sorted(set(configured_buckets(settings)) - {name})
+    if others:
         source = "--bucket" if settings.sources.get("buckets") == COMMAND_LINE else "buckets"
         raise ConfigError(
             f"{source}: lists {', '.join(others)}, but {setting} makes {place} the only bucket, {name}: "
@@ -93,28 +95,41 @@ def check_only_bucket(settings: Settings, name: str, place: str) -> None:
 
 def _check_same_layout(settings: Settings, database: Path, folder: ServedFolder) -> None:
     """Refuse a different layout: keys would lose their tags, and policies would cover other files."""
-    if (recorded := recorded_folder(database.parent)) is not None:
-        earlier = recorded.as_bucket
-    elif mark := first_bytes(folder.path / MARK / "store", 200).strip():  # the record was lost
-        earlier = next(iter(_buckets(database)), None) if mark.endswith(b" 2") else None
-    else:
-        earlier = folder.as_bucket if _buckets(database) == [folder.as_bucket] else None
+    recorded = recorded_folder(database.parent)
+    earlier = _guess_earlier_bucket(database, folder) if recorded is None else recorded.as_bucket
     if earlier == folder.as_bucket or not _buckets(database):
         return
+
     # A start that has lost its layout may have lost its other options too.
-    folder = folder._replace(read_only=folder.read_only or bool(recorded and recorded.read_only))
-    old, new = (
-        f"each folder in {folder.path} as a bucket" if name is None else f"{folder.path} as the bucket {name}"
-        for name in (earlier, folder.as_bucket)
-    )
+    if recorded is not None and recorded.read_only:
+        folder = folder._replace(read_only=True)
+    old = _describe_layout(folder.path, earlier)
+    new = _describe_layout(folder.path, folder.as_bucket)
     same = _command(settings, database.parent, folder._replace(as_bucket=earlier))
     is_configured = settings.sources.get(AS_BUCKET, COMMAND_LINE) != COMMAND_LINE
-    first = f"remove {AS_BUCKET}, and " * (is_configured and earlier is None)
+    first = f"remove {AS_BUCKET}, and " if is_configured and earlier is None else ""
     raise ConfigError(
         f"{database.parent}: this store serves {old}, and its keys and policies depend on that: {first}"
         f"start it with `{same}`. To serve {new}, start a new store: "
         f"`{_new_store_command(settings, database.parent, folder)}`. {LOSS}"
     )
+
+
+def _guess_earlier_bucket(database: Path, folder: ServedFolder) -> str | None:
+    """The ``as_bucket`` of the last start, for a store without a record. ``None``: it had none."""
+    mark = first_bytes(folder.path / MARK / "store", 200).strip()
+    if not mark:
+        # Only the buckets of the store can show whether it fits the requested layout.
+        return folder.as_bucket if _buckets(database) == [folder.as_bucket] else None
+
+    was_one_bucket = mark.endswith(b" 2")  # the mark ends with the version of the layout
+    return next(iter(_buckets(database)), None) if was_one_bucket else None
+
+
+def _describe_layout(path: Path, as_bucket: str | None) -> str:
+    if as_bucket is None:
+        return f"each folder in {path} as a bucket"
+    return f"{path} as the bucket {as_bucket}"
 
 
 def _buckets(database: Path) -> list[str]:
@@ -135,7 +150,8 @@ def bucket_name_for(text: str) -> str:
 
     plain = normalize("NFKD", text.casefold()).encode("ascii", "ignore").decode()
     name = re.sub("[^a-z0-9]+", "-", plain).strip("-")[:63].rstrip("-")
-    return next(one for one in (name, f"{name}-files", "files") if is_bucket_name(one) and one != "minio")
+    candidates = (name, f"{name}-files", "files")
+    return next(candidate for candidate in candidates if is_bucket_name(candidate) and candidate != "minio")
 
 
 # --- names that are not served ------------------------------------------------------------------------
@@ -179,7 +195,8 @@ def _top_names(settings: Settings, directory: Path, folder: ServedFolder) -> tup
                 has_bucket = True
             elif entry.is_dir() or entry.is_file():
                 names.append(entry.name + "/" * entry.is_dir())
-    if names and (inner := path_below(directory, folder.path)):
+    inner = path_below(directory, folder.path) if names else None
+    if inner:  # the data directory and its key are not files of the user
         names = [name for name in names if name not in (f"{inner[0]}/", f"{inner[0]}.key")]
     return names, has_bucket
 
@@ -187,7 +204,7 @@ def _top_names(settings: Settings, directory: Path, folder: ServedFolder) -> tup
 def _listed(names: Sequence[str]) -> str:
     """Folders come first, and the names that programs create come last."""
     ordered = sorted(names, key=lambda name: (name.startswith(tuple(".@#$")), not name.endswith("/"), name))
-    more = f" and {len(names) - SHOWN:,} more" * (len(names) > SHOWN)
+    more = f" and {len(names) - SHOWN:,} more" if len(names) > SHOWN else ""
     return printable(", ".join(ordered[:SHOWN])) + more
 
 
@@ -198,7 +215,9 @@ def _advice(
     configured = [] if settings.sources.get("buckets") == COMMAND_LINE else [*configured_buckets(settings)]
     name = configured[0] if len(configured) == 1 else bucket_name_for(folder.path.name)
     whole = folder._replace(as_bucket=name)
-    steps = "stop the server" + ", remove the setting buckets," * (len(configured) > 1)
+    steps = "stop the server"
+    if len(configured) > 1:
+        steps += ", remove the setting buckets,"
     text = f"To serve the whole folder as one bucket, with its hidden files, {steps} and run this."
     if has_buckets:
         return f"{text} {LOSS}.", _new_store_command(settings, directory, whole)
@@ -214,13 +233,14 @@ def missing_files_hint(settings: Settings, directory: Path, names: Sequence[str]
     created = [directory / name for name in (OBJECTS, "status") if not os.path.lexists(directory / name)]
     files = f"{shlex.quote(str(directory / DATABASE))}* {shlex.join(map(str, created))}".strip()
     shared = " and ".join(name for name in (f"{OBJECTS}/", "status/") if name in names)
-    return (
+    hint = (
         f"{directory} has {_listed(names)}, which this new store does not serve. To serve these files, stop "
         f"the server, move its store out of the folder, and choose another data directory: `mkdir {aside} && "
         f"mv {files} {aside}; {_command(settings, state, folder)}`"
-        + f". The store also adds its own files to {shared}, which this command leaves there"
-        * bool(shared)
     )
+    if shared:
+        hint += f". The store also adds its own files to {shared}, which this command leaves there"
+    return hint
 
 
 # --- commands -----------------------------------------------------------------------------------------
@@ -247,19 +267,24 @@ def with_start_options(settings: Settings, command: str) -> str:
 
 
 def _new_store_command(settings: Settings, directory: Path, folder: ServedFolder) -> str:
-    """A store that only reads ignores the mark of another one, so that mark can stay."""
-    directory, real = Path(os.path.realpath(directory)), Path(os.path.realpath(folder.path))
+    """The command line that serves the folder with a new data directory."""
+    directory = Path(os.path.realpath(directory))
+    real = Path(os.path.realpath(folder.path))
     name = folder.as_bucket or "buckets"
     usable = (
         place
         for place in (Path(f"{directory}-{name}"), Path(f"{real}-state"))
         if path_below(place, real) is None and os.access(place.parent, os.W_OK, effective_ids=True)
     )
-    command = _command(settings, _unused(next(usable, directory / f"{name}-state")), folder, (directory,))
-    return command if folder.read_only else f"rm -rf {shlex.quote(str(folder.path / MARK))} && {command}"
+    new_directory = _unused(next(usable, directory / f"{name}-state"))
+    command = _command(settings, new_directory, folder, (directory,))
+    if folder.read_only:
+        return command  # a store that only reads ignores the mark of the old store, so the mark can stay
+    return f"rm -rf {shlex.quote(str(folder.path / MARK))} && {command}"
 
 
 def _unused(path: Path) -> Path:
     """The path, with a number if it exists."""
     numbered = (Path(f"{path}-{number}") for number in itertools.count(2))
-    return next(one for one in itertools.chain((path,), numbered) if not os.path.lexists(one))
+    candidates = itertools.chain((path,), numbered)
+    return next(candidate for candidate in candidates if not os.path.lexists(candidate))

@@ -42,9 +42,13 @@ class ServedFolder(NamedTuple):
 
     def options(self) -> str:
         """The options of ``serve``."""
-        words = ["--files", str(self.path), *(("--as-bucket", self.as_bucket) if self.as_bucket else ())]
+        words = ["--files", str(self.path)]
+        if self.as_bucket:
+            words += ["--as-bucket", self.as_bucket]
         words += exclude_options(self.exclude)
-        return shlex.join(words) + " --read-only" * self.read_only
+        if self.read_only:
+            words.append("--read-only")
+        return shlex.join(words)
 
     def continuing(self, recorded: ServedFolder | None) -> ServedFolder:
         """This folder with the layout and the excluded names that the last server may have had as options."""
@@ -101,15 +105,21 @@ def settings_for_commands(settings: Settings, directory: Path) -> dict[str, Any]
     """
     recorded = recorded_folder(directory)
     values = dict[str, Any]()
-    if recorded is None or (settings.storage.backend != FILES and "storage.backend" in settings.sources):
+    is_configured = settings.storage.backend == FILES
+    has_other_backend = not is_configured and "storage.backend" in settings.sources
+    if recorded is None or has_other_backend:
         return values
-    if settings.storage.backend != FILES:
+
+    if not is_configured:
         values |= {"storage.backend": FILES, "storage.files.path": recorded.path}
     if recorded.as_bucket is not None and "storage.files.as_bucket" not in settings.sources:
         values["storage.files.as_bucket"] = recorded.as_bucket
-    # The record is that of a command if no server has run yet.
-    is_binding = settings.storage.backend != FILES or os.path.lexists(directory / NOTE)
-    return values | ({"storage.files.read_only": True} if recorded.read_only and is_binding else {})
+
+    # If no server has run yet, a command has written the record. Its mode then yields to the configuration.
+    is_binding = not is_configured or os.path.lexists(directory / NOTE)
+    if recorded.read_only and is_binding:
+        values["storage.files.read_only"] = True
+    return values
 
 
 def check_store(settings: Settings, database: Path) -> ServedFolder:
@@ -128,7 +138,8 @@ def check_store(settings: Settings, database: Path) -> ServedFolder:
     _check_is_folder(folder.path)
     if not os.path.lexists(directory / FOLDER_RECORD):
         _check_is_new(database)
-    if (recorded := recorded_folder(directory)) is None or recorded.path != folder.path:
+    recorded = recorded_folder(directory)
+    if recorded is None or recorded.path != folder.path:
         _check_has_plain_files(folder.path)
     return folder
 
@@ -176,7 +187,10 @@ def _is_new(database: Path) -> bool:
 def _is_half_created(database: Path) -> bool:
     """A crash of the first start can leave a rollback journal, which a read-only connection cannot undo."""
     log = Path(f"{database}-wal")
-    if not os.path.lexists(f"{database}-journal") or (log.exists() and log.stat().st_size >= FIRST_PAGE):
+    if not os.path.lexists(f"{database}-journal"):
+        return False
+    has_page_in_log = log.exists() and log.stat().st_size >= FIRST_PAGE
+    if has_page_in_log:
         return False
     return database.stat().st_size <= FIRST_PAGE
 

@@ -39,9 +39,10 @@ class _KeepingRows(Reading):
     """A reading with which ``adopt_file`` deletes no row."""
 
     async def stat(self, name: str) -> UpstreamObject | None:
-        if (found := await super().stat(name)) is None:
+        upstream = await super().stat(name)
+        if upstream is None:
             raise _VanishedError
-        return found
+        return upstream
 
 
 @contextlib.contextmanager
@@ -95,7 +96,7 @@ class BucketScan:
     ) -> bool:
         """Delete the rows whose files are still missing, and that wait for no new key. Raises as ``run``.
 
-        With ``only``, the rows that are not in it also wait. Returns whether no row waits.
+        If ``only`` is given, a row must also be in that set. Returns whether no row waits.
         """
         self._reading = Reading(self._storage, self._round.budget)
         current = self._round
@@ -104,7 +105,9 @@ class BucketScan:
                 for key, size, _, seq in page:
                     if seq not in missing or current.is_hidden(f"{self._bucket.name}/{key}"):
                         continue
-                    if current.new_keys.keeps(key, size, oldest_listing) or (only and seq not in only):
+                    may_have_moved = current.new_keys.keeps(key, size, oldest_listing)
+                    is_newly_missing = only is not None and seq not in only
+                    if may_have_moved or is_newly_missing:
                         self.has_waiting = True
                     else:
                         self._differences.append((key, seq, size))
@@ -118,23 +121,29 @@ class BucketScan:
         row = next(rows, None)
         async for files in self._files():
             for seen in files:
+                # Take the rows up to the key of this file. The last `seen` is None, and takes all the rest.
                 while row is not None and (seen is None or row[0] <= seen.key):
                     key, size, token, seq = row
-                    if (row := next(rows, None)) is None:
+                    row = next(rows, None)
+                    if row is None:
                         rows = iter(await anext(pages))
                         row = next(rows, None)
+
                     if seen is not None and key == seen.key:
                         if seq > new_keys.known_seq:
                             new_keys.note_row(key, size, seq)
-                        if (token != seen.token or size != seen.size) and not _is_older_form(token, seen):
+                        has_changed = token != seen.token or size != seen.size
+                        if has_changed and not _is_older_form(token, seen):
                             self._note_file(seen, seq)
                         break
+
+                    # The walk has not seen a file for this row.
                     if self._storage.is_excluded(f"{self._bucket.name}/{key}"):
                         self._note_excluded(key)
                     elif missing is not None and not self._round.is_hidden(f"{self._bucket.name}/{key}"):
                         missing.add(self._bucket.id, seq)
                         self.has_missing = True
-                else:
+                else:  # no row has the key of this file
                     if seen is not None:
                         self._note_file(seen, 0)
                 if len(self._differences) >= BATCH:
@@ -197,14 +206,15 @@ class BucketScan:
                 self._round.new_keys.note_unlisted(seen.key, seen.size)
 
     async def _adopt_differences(self) -> None:
-        differences, self._differences = self._differences, []
+        differences = self._differences
+        self._differences = []
         while differences:
             count = max(int(BATCH * self._pacer.scale**2), 1)
-            batch, differences = differences[:count], differences[count:]
+            batch = differences[:count]
+            differences = differences[count:]
             with self._round.not_comparing():
-                await self._reading.prepare(
-                    [self._storage.name_of(self._bucket.name, key) for key, _, _ in batch]
-                )
+                names = [self._storage.name_of(self._bucket.name, key) for key, _, _ in batch]
+                await self._reading.prepare(names)
                 results = await asyncio.gather(
                     *(self._adopt(key, seq) for key, seq, _ in batch), return_exceptions=True
                 )
@@ -213,9 +223,14 @@ class BucketScan:
             for (key, seq, size), result in zip(batch, results, strict=True):
                 if isinstance(result, BaseException):
                     raise result
-                if not seq and result is not None:
-                    (new_keys.note_adopted if result else new_keys.note_unlisted)(key, size)
-                    self.has_waiting |= not result
+                has_damaged_row = result is None
+                if seq or has_damaged_row:
+                    continue  # the key is not new
+                if result:
+                    new_keys.note_adopted(key, size)
+                else:
+                    new_keys.note_unlisted(key, size)
+                    self.has_waiting = True
             await self._pace()
 
     async def _adopt(self, key: str, seq: int) -> bool | None:
@@ -239,7 +254,7 @@ class BucketScan:
             )
             current.adopted += is_adopted
         except _VanishedError:
-            pass  # the next walk misses its row
+            pass  # the next walk finds its row without a file
         except NotMounted:
             current.failures += 1  # the walk reports the folder
         except MetadataDamaged:  # the engine has recorded the problem

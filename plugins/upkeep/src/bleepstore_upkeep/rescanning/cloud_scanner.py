@@ -111,7 +111,8 @@ class PacedListing(CloudUpstream):
     def is_complete(self) -> bool:
         """Whether clients may believe the listing. Single objects that the cloud refuses are a problem."""
         counts = self.findings.counts
-        is_all_refused = 0 < self.findings.objects - counts["unusable"] <= counts["unreadable"]
+        usable = self.findings.objects - counts["unusable"]
+        is_all_refused = usable > 0 and counts["unreadable"] >= usable
         return not (self.has_gaps or is_all_refused)
 
 
@@ -146,7 +147,8 @@ class CloudScanner(Scans):
         is_first = not self._scanned.holder
         self._listing = PacedListing(services, self._after_page, is_first=is_first)
         await Rescan(self._listing, fix=True).run()
-        self._ended = findings = self._listing.findings
+        findings = self._listing.findings
+        self._ended = findings
         if is_first and not self._listing.is_complete:
             return
 

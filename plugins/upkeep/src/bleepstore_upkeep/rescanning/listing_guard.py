@@ -52,7 +52,8 @@ class ListingGuard:
         is_alive = self._services.metadata.is_alive
         if hidden.buckets is None and scanned.hiding is not None and await is_alive(scanned.holder):
             hidden.buckets = frozenset(scanned.hiding)  # no such row is created while the server runs
-        if cause := scanned.closed.get("") or scanned.closed.get(bucket.name):
+        cause = scanned.closed.get("") or scanned.closed.get(bucket.name)  # "" stands for all buckets
+        if cause:
             raise S3Error("ServiceUnavailable", cause)
         if scanned.is_new(bucket) and bucket.id not in self._complete:
             await self._scan(bucket)

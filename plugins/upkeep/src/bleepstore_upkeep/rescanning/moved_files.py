@@ -61,13 +61,15 @@ class NewKeys:
         self._unlisted = set()
 
     def note_unlisted(self, key: str, size: int) -> None:
-        self._unlisted.update(_traits(key, size) if len(self._unlisted) < MAX_TRAITS else (_TOO_MANY,))
+        traits = _traits(key, size) if len(self._unlisted) < MAX_TRAITS else (_TOO_MANY,)
+        self._unlisted.update(traits)
 
     def note_failed_walk(self) -> None:
         self._unlisted.add(_UNSEEN)
 
     def note_adopted(self, key: str, size: int) -> None:
-        for trait in _traits(key, size) if len(self._adopted) < MAX_TRAITS else (_TOO_MANY,):
+        traits = _traits(key, size) if len(self._adopted) < MAX_TRAITS else (_TOO_MANY,)
+        for trait in traits:
             self._adopted[trait] = monotonic()
 
     def note_unknown_adoptions(self) -> None:
@@ -87,17 +89,22 @@ class NewKeys:
     def keeps(self, key: str, size: int, oldest_listing: float) -> bool:
         """Whether the row of a missing file must stay. ``oldest_listing``: see ``PagedListings.oldest``."""
         for trait in (*_traits(key, size), _TOO_MANY, _UNSEEN):
-            listed = math.inf if trait in self._unlisted else self._adopted.get(trait, -math.inf)
-            if listed > oldest_listing:
-                since = self._awaited.get(trait) or monotonic()
-                if since + MAX_WAIT > oldest_listing:
-                    self._still_awaited[trait] = since
-                    return True
+            # A listing that began before a new key got its row may lack that key.
+            adopted_at = math.inf if trait in self._unlisted else self._adopted.get(trait, -math.inf)
+            if adopted_at <= oldest_listing:
+                continue
+
+            waiting_since = self._awaited.get(trait) or monotonic()
+            if waiting_since + MAX_WAIT > oldest_listing:
+                self._still_awaited[trait] = waiting_since
+                return True
         return False
 
     def end_round(self, oldest_listing: float) -> None:
         self._adopted = {trait: at for trait, at in self._adopted.items() if at > oldest_listing}
-        self._awaited, self._still_awaited, self._unlisted = self._still_awaited, {}, set()
+        self._awaited = self._still_awaited
+        self._still_awaited = {}
+        self._unlisted = set()
         self.known_seq = self._highest_seq if self._last_round_seq is None else self._last_round_seq
         self._last_round_seq = self._highest_seq
 

@@ -62,19 +62,33 @@ class _PartScan(BucketScan):
         prefix = part.prefix
         folders = set(part.folders)
         limit = len(part.objects) + SPARE_ROWS
-        # The prefix itself can be a key, and the dot is the character before the slash.
-        after = prefix + part.after if part.after else prefix and f"{prefix[:-1]}.{LAST}"
+        if part.after:
+            after = prefix + part.after
+        elif prefix:
+            # The prefix itself can be a key, and the dot is the character before the slash.
+            after = f"{prefix[:-1]}.{LAST}"
+        else:
+            after = ""
         while page := await read(self._bucket, after=after, limit=limit):
             self.cost += READ_COST + ROW_COST * len(page)
             rows = []
             has_ended = False
             after = page[-1][0]
-            for row in (row for row in page if row[0] >= prefix):
-                name = "".join(row[0][len(prefix) :].partition("/")[:2])
-                if has_ended := not row[0].startswith(prefix) or "" < part.last < name:
+            for row in page:
+                key = row[0]
+                if key < prefix:
+                    continue
+                segment, slash, _ = key[len(prefix) :].partition("/")
+                name = segment + slash
+
+                is_after_part = part.last != "" and name > part.last
+                if not key.startswith(prefix) or is_after_part:
+                    has_ended = True
                     break
-                if name in folders or name == part.after != "":
-                    after = max(after, prefix + name + LAST)
+
+                is_in_previous_part = part.after != "" and name == part.after
+                if name in folders or is_in_previous_part:
+                    after = max(after, prefix + name + LAST)  # the next page skips the rest of that folder
                 else:
                     rows.append(row)
             if rows:
@@ -115,9 +129,12 @@ class QuickRounds:
 
     async def scan(self) -> float:
         """Run one round, and return the seconds until the next one. Raises Unsupported, and engine errors."""
-        self._round = current = Round(self._round)
-        repeated, self._again = self._again, []
-        were_missing, self._missing = self._missing, MissingRows()
+        current = Round(self._round)
+        self._round = current
+        repeated = self._again
+        self._again = []
+        were_missing = self._missing
+        self._missing = MissingRows()
         self._cost = -self._watch.processor_time
         count = 0
         is_first = self._is_first
@@ -131,20 +148,24 @@ class QuickRounds:
         except Unsupported:
             raise
         except StorageFault:
+            # The round may have missed new names, so it deletes nothing. The next one repeats its parts.
             parts = (*repeated, *self._again, *(part for _, part in incomplete))
-            self._again = list({(part.bucket, part.prefix, part.last): part for part in parts}.values())
+            distinct = {(part.bucket, part.prefix, part.last): part for part in parts}
+            self._again = list(distinct.values())
             self._missing = MissingRows()
         else:
             await self._delete(incomplete, were_missing)
         self._cost += self._watch.processor_time + current.failures * FAILURE_COST
         cost = 0 if is_first else max(self._cost - current.adopted * FREE_COST, 0)
-        return self._pause(cost * (BUSY_FACTOR if count > len(repeated) or current.adopted else IDLE_FACTOR))
+        had_changes = count > len(repeated) or current.adopted
+        return self._pause(cost * (BUSY_FACTOR if had_changes else IDLE_FACTOR))
 
     async def _adopt(self, part: FolderPart, incomplete: list[tuple[BucketRecord, FolderPart]]) -> None:
         """Adopt new and changed files. If the part has rows without a file, add it to ``incomplete``."""
         bare = part._replace(objects=())
         try:
-            if (bucket := await self._bucket(part.bucket)) is None:
+            bucket = await self._bucket(part.bucket)
+            if bucket is None:
                 return
             scan = _PartScan(self._services, bucket, self._round, part)
             is_complete = await scan.run(self._missing)
@@ -159,11 +180,13 @@ class QuickRounds:
             incomplete.append((bucket, bare))
         if scan.has_waiting or not is_complete:
             self._again.append(bare)
-        if (pacer := Pacer.of(self._services)).is_due:
+        pacer = Pacer.of(self._services)
+        if pacer.is_due:
             await pacer.pace()
 
     async def _bucket(self, name: str) -> BucketRecord | None:
-        if (bucket := await self._services.metadata.bucket(name)) is None and is_bucket_name(name):
+        bucket = await self._services.metadata.bucket(name)
+        if bucket is None and is_bucket_name(name):
             await self._create_bucket(name)
             return await self._services.metadata.bucket(name)
         return bucket
@@ -176,7 +199,10 @@ class QuickRounds:
         oldest_listing = PagedListings(SharedMemory.of(self._services)).oldest()
         for bucket, part in parts:
             scan = _PartScan(self._services, bucket, self._round, part)
-            if not were_missing.buckets or not await scan.delete(self._missing, oldest_listing, were_missing):
+            is_finished = False
+            if were_missing.buckets:  # otherwise no row has been missing for two rounds
+                is_finished = await scan.delete(self._missing, oldest_listing, were_missing)
+            if not is_finished:
                 self._again.append(part)
             self._cost += scan.cost
         self._round.new_keys.end_round(oldest_listing)

@@ -74,33 +74,40 @@ class Rescan:
         if self._fix:
             await self._upstream.accept_losses()
         await self._resolve()
-        looked = set()
+        listed_buckets = set()
         postponed = []
         async for name in self._upstream.buckets():
-            looked.add(name)
+            listed_buckets.add(name)
             self._seen = set()
             bucket = await find_bucket(self._services, name, make=self._fix, is_upstream=True)
             await for_each(self._upstream.objects(name, ""), partial(self._compare, bucket))
             if bucket is None:
                 continue
-            if not (self._fix and self._services.objects.is_watched):
+            if self._fix and self._services.objects.is_watched:
+                # A missing file may have been moved, so its row is deleted only after all buckets are listed.
+                unseen = await self._unseen_rows(bucket)
+                if unseen:
+                    postponed.append((bucket, unseen))
+            else:
                 await for_each(all_rows(self._services, bucket), partial(self._check_row, bucket))
-            elif unseen := await self._unseen_rows(bucket):
-                postponed.append((bucket, unseen))
         self._seen = set()
         if postponed:
             await self._check_after_moves(postponed)
+
+        # A bucket that has lost all its objects may be missing from the listing of the storage.
         async for bucket in all_buckets(self._services, self._only):
-            if bucket.name not in looked:
+            if bucket.name not in listed_buckets:
                 await for_each(all_rows(self._services, bucket), partial(self._check_row, bucket))
 
     # --- moved files ------------------------------------------------------------------------------------
 
     async def _unseen_rows(self, bucket: BucketRecord) -> set[int]:
         """The hashes of the keys that have a row, and that the listing of their bucket did not have."""
-        rows = all_rows(self._services, bucket)
-        keys = (entry.key async for entry in rows if hash(entry.key) not in self._seen)
-        return {hash(key) async for key in keys if not self._upstream.is_hidden(bucket.name, key)}
+        unseen = set()
+        async for entry in all_rows(self._services, bucket):
+            if hash(entry.key) not in self._seen and not self._upstream.is_hidden(bucket.name, entry.key):
+                unseen.add(hash(entry.key))
+        return unseen
 
     async def _check_after_moves(self, postponed: list[tuple[BucketRecord, set[int]]]) -> None:
         """Delete rows last, so that a running server keeps listing files that were moved.
@@ -115,10 +122,10 @@ class Rescan:
             rows = (entry async for entry in all_rows(self._services, bucket) if hash(entry.key) in unseen)
             await for_each(rows, partial(self._check_row, bucket))
 
-    async def _add_if_unknown(self, bucket: BucketRecord | None, found: UpstreamObject) -> None:
+    async def _add_if_unknown(self, bucket: BucketRecord | None, listed: UpstreamObject) -> None:
         with suppress(MetadataDamaged):  # the first listing has reported it
-            if await self._upstream.row(bucket, found.key) is None:
-                await self._compare(bucket, found)
+            if await self._upstream.row(bucket, listed.key) is None:
+                await self._compare(bucket, listed)
 
     # --- interrupted writes -----------------------------------------------------------------------------
 
@@ -150,27 +157,30 @@ class Rescan:
 
     # --- comparison ---------------------------------------------------------------------------------------
 
-    async def _compare(self, bucket: BucketRecord | None, found: UpstreamObject) -> None:
+    async def _compare(self, bucket: BucketRecord | None, listed: UpstreamObject) -> None:
         """Compare an object in the cloud with its row."""
-        self._seen.add(hash(found.key))
-        if bucket is not None and (bucket.id, found.key) in self._pending:
+        self._seen.add(hash(listed.key))
+        if bucket is not None and (bucket.id, listed.key) in self._pending:
             return
         try:
-            row = await self._upstream.row(bucket, found.key)
+            row = await self._upstream.row(bucket, listed.key)
         except MetadataDamaged as fault:
-            self._add_finding("unreadable", found.bucket, found.key, str(fault))
+            self._add_finding("unreadable", listed.bucket, listed.key, str(fault))
             return
-        if row is not None and await self._is_newer_than_listing(row, found):
+        if row is not None and await self._is_newer_than_listing(row, listed):
             return
         if row is None:
             text = "the store has no record of this object"
-            await self._report_difference("unknown", bucket, found.bucket, found.key, None, text, "added")
-        elif detail := await self._difference(row, found):
+            await self._report_difference("unknown", bucket, listed.bucket, listed.key, None, text, "added")
+            return
+
+        detail = await self._difference(row, listed)
+        if detail:
             await self._report_difference(
-                "changed", bucket, found.bucket, found.key, row, detail, "metadata updated"
+                "changed", bucket, listed.bucket, listed.key, row, detail, "metadata updated"
             )
         elif self._verify is not None and bucket is not None:
-            await self._verify(bucket, found.key)
+            await self._verify(bucket, listed.key)
 
     async def _is_newer_than_listing(self, row: ObjectRecord, listed: UpstreamObject) -> bool:
         """Whether a running server has written the object since. Adopting it would drop its list of parts."""
@@ -184,16 +194,17 @@ class Rescan:
             return True  # this leaves the row as it is
         return current is not None and storage.is_at(blob_of(row), current)
 
-    async def _difference(self, row: ObjectRecord, found: UpstreamObject) -> str | None:
+    async def _difference(self, row: ObjectRecord, listed: UpstreamObject) -> str | None:
         """How an object in the cloud differs from its row. ``None``: not at all."""
-        if not is_same(row, found):
-            cloud, store = (f"{one.size} bytes with token {one.token}" for one in (found, row))
+        if not is_same(row, listed):
+            cloud = f"{listed.size} bytes with token {listed.token}"
+            store = f"{row.size} bytes with token {row.token}"
             return f"{self._place} has {cloud}, the store {store}"
-        if not self._upstream.gateway.storage.is_at(blob_of(row), found):
-            return f"written again in {self._place} at {format_time(found.modified)}, with the same data"
+        if not self._upstream.gateway.storage.is_at(blob_of(row), listed):
+            return f"written again in {self._place} at {format_time(listed.modified)}, with the same data"
         if self._verify is None:
             return None
-        whole = await self._upstream.gateway.storage.stat(found.name)
+        whole = await self._upstream.gateway.storage.stat(listed.name)
         if whole is None or not is_same(row, whole):
             return f"changed in {self._place} during the rescan"
         if is_sse_c(whole.encryption):
@@ -223,18 +234,18 @@ class Rescan:
             return
         name = row.blob or self._upstream.gateway.storage.name_of(bucket.name, entry.key)
         try:
-            found = await self._upstream.gateway.storage.stat(name)
+            current = await self._upstream.gateway.storage.stat(name)
         except StorageFault as fault:
             self._add_finding("unreadable", bucket.name, entry.key, str(fault))
             return
         self._report.count_object()
-        if found is None:
+        if current is None:
             detail = f"missing from {self._place}"
             await self._report_difference(
                 "removed", bucket, bucket.name, entry.key, row, detail, "removed from the metadata"
             )
         else:  # it was written during the listing, which did not have it
-            await self._compare(bucket, found)
+            await self._compare(bucket, current)
 
     # --- findings -----------------------------------------------------------------------------------------
 
@@ -251,7 +262,8 @@ class Rescan:
         """Report a difference. With ``fix``, update the row first."""
         if self._fix and bucket is not None:
             storage = self._upstream.gateway.storage
-            blob = (row.blob if row is not None else None) or storage.name_of(bucket.name, key)
+            recorded_blob = None if row is None else row.blob
+            blob = recorded_blob or storage.name_of(bucket.name, key)
             if await self._upstream.update_row(bucket, blob, key, row):
                 self._add_finding(kind, name, key, detail, done)
                 return

@@ -69,7 +69,8 @@ class Round:
         self.files = self.failures = 0
         for findings in (self.buckets, self.folders, self.skipped, self.counts):
             findings.clear()
-        self._hidden, self._were_hidden = (), self._hidden
+        self._were_hidden = self._hidden
+        self._hidden = ()
         self._not_comparing = 0.0
         self._counted = 0.0
         self._processor_began = process_time()
@@ -91,9 +92,12 @@ class Round:
 
     def skip(self, skipped: Skipped) -> None:
         self.counts[skipped.kind] += 1
-        if len(kept := self.skipped[skipped.kind]) < MAX_SKIPPED:
+        kept = self.skipped[skipped.kind]
+        if len(kept) < MAX_SKIPPED:
             kept.append(skipped)
-        if skipped.kind != "unusable" and skipped.path.endswith("/") and len(self._hidden) < MAX_HIDDEN:
+
+        is_inaccessible_folder = skipped.kind != "unusable" and skipped.path.endswith("/")
+        if is_inaccessible_folder and len(self._hidden) < MAX_HIDDEN:
             self._hidden += (skipped.path,)
 
     def is_hidden(self, path: str) -> bool:

@@ -66,9 +66,8 @@ class Scanner(Scans):
         self._storage = services.objects.folder
         self._state = ScanState(services)
         self._hidden = services.objects.hidden
-        self._quota = services.objects.gateway.quota = FolderQuota(
-            services.metadata, SharedMemory.of(services)
-        )
+        self._quota = FolderQuota(services.metadata, SharedMemory.of(services))
+        services.objects.gateway.quota = self._quota
         self.guard = ListingGuard(services, self._state)
         self._current = Round()
         self._ended = Round()
@@ -78,8 +77,11 @@ class Scanner(Scans):
         quick: asyncio.Task[None] | None = None
         try:
             while True:
-                began, pause = monotonic(), await self.scan()
-                if monotonic() - began + pause > SLOW_ROUND and (quick is None or quick.done()):
+                began = monotonic()
+                pause = await self.scan()
+                is_slow = monotonic() - began + pause > SLOW_ROUND
+                has_quick_rounds = quick is not None and not quick.done()
+                if is_slow and not has_quick_rounds:
                     quick = asyncio.create_task(self._run_quick_rounds(), name="scan-quick")
                 await asyncio.sleep(pause)
         finally:
@@ -89,9 +91,10 @@ class Scanner(Scans):
 
     async def _run_quick_rounds(self) -> None:
         folders = self._ended.folders
-        if folders.total() + len(folders) <= MAX_WATCHED and (
-            watch := self._storage.watch(limit=MAX_WATCHED)
-        ):
+        if folders.total() + len(folders) > MAX_WATCHED:
+            return
+        watch = self._storage.watch(limit=MAX_WATCHED)
+        if watch:
             from bleepstore_upkeep.rescanning.quick_rounds import QuickRounds
 
             await QuickRounds(self._services, watch, self._create).run()
@@ -101,7 +104,8 @@ class Scanner(Scans):
         request_time = Pacer.of(self._services).request_time
         requests_before = request_time[0]
         is_first = not self._state.scanned.holder
-        self._current = current = Round(self._ended)
+        current = Round(self._ended)
+        self._current = current
         progress = asyncio.create_task(self._show_progress(), name="scan-progress")
         try:
             scanned = await self._compare()
@@ -137,7 +141,8 @@ class Scanner(Scans):
             current.walk_again()
             scanned = await self._scan_buckets(None)
         oldest_listing = PagedListings(SharedMemory.of(self._services)).oldest()
-        if missing.buckets and "" not in scanned.closed:
+        are_all_closed = "" in scanned.closed
+        if missing.buckets and not are_all_closed:
             async for bucket in readable_buckets(self._services):
                 if bucket.id in missing.buckets and bucket.name not in scanned.closed:
                     current.bucket = bucket.name
@@ -157,9 +162,12 @@ class Scanner(Scans):
         try:
             await self._find_buckets()
         except StorageFault as fault:
-            return replace(before, holder=before.holder and holder, closed={"": self._skip("", fault)})
+            cause = self._skip("", fault)
+            # An empty holder stays empty, because a failed round does not end the first scan.
+            return replace(before, holder=holder if before.holder else "", closed={"": cause})
         if not before.has_buckets:
-            await self._state.save(before := replace(before, has_buckets=True))
+            before = replace(before, has_buckets=True)
+            await self._state.save(before)
         buckets = await self._hidden.stored_buckets()
         closed = {}
         unfinished = []
@@ -202,7 +210,8 @@ class Scanner(Scans):
                     self._skip(f"{name}/", fault)
 
     async def _create(self, name: str) -> None:
-        """DeleteBucket removes the folder before the row, so look for the row first and then the folder."""
+        """Create the bucket of a folder, unless it exists."""
+        # DeleteBucket removes the folder before the row. The other order of checks could bring a bucket back.
         if await self._services.metadata.bucket(name) is None and await self._storage.has_bucket(name):
             await find_bucket(self._services, name, make=True, is_upstream=True)
 
@@ -225,7 +234,8 @@ class Scanner(Scans):
         while True:
             await asyncio.sleep(PROGRESS_INTERVAL)
             names = current.files + current.folders.total() + current.counts.total()
-            if (state := (current.bucket, names, current.adopted)) != earlier:
+            state = (current.bucket, names, current.adopted)
+            if state != earlier:
                 earlier = state
                 since = monotonic()
             self._is_stalled = monotonic() - since >= STALL_TIMEOUT
