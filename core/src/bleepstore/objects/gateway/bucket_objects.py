@@ -35,7 +35,8 @@ class BucketGateway(Gateway):
             return False
         if await self.storage.stat(name) is None:
             return False
-        if "\\" not in key and "" not in key.split("/"):
+        has_plain_slashes = "\\" not in key and "" not in key.split("/")
+        if has_plain_slashes:
             return True
         # Some services answer `a/b/`, for example, with the object `a/b`. A listing has the real name, before
         # all longer ones.
@@ -52,10 +53,9 @@ class BucketGateway(Gateway):
             _, row = await self.engines.metadata.object(bucket.name, key)
             if row is not None:
                 return True
-            # With an intent, these may be the bytes of our own write, which has its own owner and tags.
-            if intent is None and await adopt(
-                self.engines, name, bucket=bucket.id, key=key, seq=0, owner=bucket.owner
-            ):
+            if intent is not None:
+                continue  # these may be the bytes of our own write, which has its own owner and tags
+            if await adopt(self.engines, name, bucket=bucket.id, key=key, seq=0, owner=bucket.owner):
                 return True
         raise Unavailable(f"{key}: another write of this object is in progress")
 

@@ -82,9 +82,9 @@ def blob_of(record: ObjectRecord) -> Blob:
     return Blob(name=record.blob, size=record.size, token=record.token, modified=record.modified)
 
 
-def etag_of_token(found: UpstreamObject) -> str:
+def etag_of_token(upstream: UpstreamObject) -> str:
     """An ETag for unread bytes. It looks like that of a multipart upload, so clients do not verify it."""
-    return f"{hashlib.md5(found.token.encode(), usedforsecurity=False).hexdigest()}-1"
+    return f"{hashlib.md5(upstream.token.encode(), usedforsecurity=False).hexdigest()}-1"
 
 
 def target_of(

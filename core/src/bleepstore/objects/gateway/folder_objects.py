@@ -49,7 +49,9 @@ EXCLUDED = "This key contains a name that is not served: see the server's settin
 
 
 def _has_precondition(command: CommitObject | CompleteUpload | DeleteObject) -> bool:
-    return command.condition != Condition() or (isinstance(command, DeleteObject) and bool(command.match))
+    if command.condition != Condition():
+        return True
+    return isinstance(command, DeleteObject) and bool(command.match)
 
 
 class FolderGateway(Gateway):
@@ -70,11 +72,16 @@ class FolderGateway(Gateway):
         async with self.keys.hold(("renew", bucket.id, key)):  # concurrent requests hash the file only once
             async for _ in attempts():
                 intent = await self.settle(bucket.id, key)
-                if (await self.engines.metadata.object(bucket.name, key))[1] is not None:
+                _, row = await self.engines.metadata.object(bucket.name, key)
+                if row is not None:
                     return True
-                if intent is None and await adopt_file(
+                if intent is not None:
+                    continue  # the file may be that of our own write, which has its own owner and tags
+
+                is_adopted = await adopt_file(
                     self.engines, name, bucket=bucket.id, key=key, seq=0, owner=bucket.owner, reading=reading
-                ):
+                )
+                if is_adopted:
                     return True
         raise Unavailable(f"{key}: another write of this object is in progress")
 
@@ -115,7 +122,7 @@ class FolderObjects(GatewayObjects):
     _refreshes = True
     gateway: FolderGateway
     reports_damage = True
-    """Commands report bytes that do not match their row. A server takes them for a change of the file."""
+    """Commands report bytes that do not match their row. A server treats them as a change of the file."""
 
     def __init__(self, engines: Engines, *, encrypted_at_rest: bool = False) -> None:
         super().__init__(engines, encrypted_at_rest=encrypted_at_rest)
@@ -145,12 +152,13 @@ class FolderObjects(GatewayObjects):
             try:
                 body = await super().open(found, start, length, customer_key)
             except TokenMismatch:
-                # The caller may have had the row for long, as a query has. The same seq means the same bytes.
-                bucket = await self.metadata.bucket(blob_of(found).name.partition("/")[0])
-                now = None if bucket is None else await self.renew(bucket, found)
-                if now is None or now.seq != found.seq:
+                # The caller, such as a query, may hold an old row. The same seq means the same bytes.
+                bucket_name = blob_of(found).name.partition("/")[0]
+                bucket = await self.metadata.bucket(bucket_name)
+                renewed = None if bucket is None else await self.renew(bucket, found)
+                if renewed is None or renewed.seq != found.seq:
                     raise
-                body = await super().open(now, start, length, customer_key)
+                body = await super().open(renewed, start, length, customer_key)
         except Damaged as fault:
             raise await as_change(self.gateway.engines, found, fault) from fault
         return body if isinstance(body, bytes) else FileBody(self.gateway.engines, found, body)
@@ -171,12 +179,14 @@ class FolderObjects(GatewayObjects):
         if self.is_read_only:
             raise ReadOnly(READ_ONLY)
         _, row = await self.metadata.object(bucket.name, command.key)
-        # The backend notices a changed file itself. It ignores a missing one, which must fail If-Match.
         if row is None and self.folder.is_excluded(self.folder.name_of(bucket.name, command.key)):
             raise S3Error("InvalidRequest", EXCLUDED, Key=command.key)
+
+        # A file is deleted only if it has a row, so a new file gets one first.
         if row is None and not _has_precondition(command):  # the file is not read: its ETag does not matter
-            await self.gateway.discover(bucket, command.key, Reading(self.folder, 0))
+            await self.gateway.discover(bucket, command.key, Reading(self.folder, budget=0))
         elif row is None or command.condition.if_match is not None:
+            # The backend notices a changed file itself. It ignores a missing one, which must fail If-Match.
             await self.refresh(bucket, command.key, row)
         return await super().remove(bucket, command)
 
@@ -189,14 +199,17 @@ class FolderObjects(GatewayObjects):
         from bleepstore.objects.gateway.folder_renames import Rename
 
         quota = self.gateway.quota
-        async with contextlib.nullcontext() if quota is None else quota.creating(bucket, command.key):
+        within_quota = contextlib.nullcontext() if quota is None else quota.creating(bucket, command.key)
+        async with within_quota:
             await self.gateway.finish(Rename(self.gateway, bucket, source, command).run())
 
     async def reserve_folders(self, bucket: BucketRecord, prefix: str) -> bool:
         """Count the folders of a prefix as created. ``False``: they would exceed a quota."""
         quota = self.gateway.quota
+        if quota is None:
+            return True
         with contextlib.suppress(Refused):
-            async with contextlib.nullcontext() if quota is None else quota.creating(bucket, prefix):
+            async with quota.creating(bucket, prefix):
                 return True
         return False
 
@@ -213,7 +226,8 @@ class FolderObjects(GatewayObjects):
 
     async def create_bucket(self, command: CreateBucket) -> BucketRecord:
         # Create the row before the folder. Otherwise a scan could create it, without the command's settings.
-        if (only := self.folder.only_bucket) not in (None, command.name):
+        only = self.folder.only_bucket
+        if only not in (None, command.name):
             raise Unsupported(f"this server serves one folder as the bucket {only}, and has no others")
         if await self.folder.has_bucket(command.name):
             return await super().create_bucket(command)
@@ -262,13 +276,14 @@ class FolderObjects(GatewayObjects):
         after = ""
         while page := await self.metadata.upstream_states(bucket, after=after, limit=BATCH):
             after = page[-1][0]
-            await asyncio.gather(
-                *(
-                    adopt_file(self.gateway.engines, name, bucket=bucket.id, key=key, seq=seq)
-                    for key, _, _, seq in page
-                    if self.folder.is_excluded(name := self.folder.name_of(bucket.name, key))
-                )
-            )
+            deletions = []
+            for key, _, _, seq in page:
+                name = self.folder.name_of(bucket.name, key)
+                if self.folder.is_excluded(name):
+                    # The adoption of a missing file deletes its row.
+                    adoption = adopt_file(self.gateway.engines, name, bucket=bucket.id, key=key, seq=seq)
+                    deletions.append(adoption)
+            await asyncio.gather(*deletions)
 
     async def _has_objects(self, bucket: BucketRecord) -> bool:
         """Whether a write is in progress, or a row has its file. Deletes the rows of removed files."""
@@ -281,6 +296,9 @@ class FolderObjects(GatewayObjects):
             assert not isinstance(entry, str)
             if await self.folder.stat(self.folder.name_of(bucket.name, entry.key)) is not None:
                 return True
-            rows.append((await self.metadata.object(bucket.name, entry.key))[1])
+            _, row = await self.metadata.object(bucket.name, entry.key)
+            rows.append(row)
+
+        # These rows have no file. `renew` deletes them, unless a file has just appeared.
         renewed = await asyncio.gather(*(self.renew(bucket, row) for row in rows if row is not None))
         return page.truncated or any(row is not None for row in renewed)

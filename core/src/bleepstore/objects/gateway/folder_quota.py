@@ -37,8 +37,10 @@ class FolderQuota:
         paths = await self._new_folders(bucket, key) if quotas else []
         if paths:
             began, counted = self._area.read((0, ()))
+            # The last scan has counted the folders that were created before it began.
             self._created = {path: ended for path, ended in self._created.items() if ended >= began}
-            folders = Counter(dict(counted)) + Counter(id_ for id_, _ in {*self._created, *paths})
+            uncounted = {*self._created, *paths}
+            folders = Counter(dict(counted)) + Counter(bucket_id for bucket_id, _ in uncounted)
             for used in quotas:  # all buckets of a folder have one owner
                 _check(used, folders[used.bucket] if used.bucket else folders.total())
         self._created.update(dict.fromkeys(paths, math.inf))
@@ -50,6 +52,8 @@ class FolderQuota:
     async def _new_folders(self, bucket: BucketRecord, key: str) -> list[tuple[int, int]]:
         """The folders of a key in which there is no row yet."""
         prefixes = [key[: at + 1] for at, letter in enumerate(key) if letter == "/"]
+
+        # A binary search: if a folder has a row, so have all its parents.
         low = 0
         high = len(prefixes)
         while low < high:
@@ -57,7 +61,10 @@ class FolderQuota:
             page = await self._metadata.list_objects(
                 bucket.id, prefix=prefixes[middle], delimiter="", after="", limit=1
             )
-            low, high = (middle + 1, high) if page.entries else (low, middle)
+            if page.entries:
+                low = middle + 1
+            else:
+                high = middle
         return [(bucket.id, hash(prefix)) for prefix in prefixes[low:]]
 
 
@@ -67,7 +74,10 @@ def _check(used: Usage, folders: int) -> None:
     if used.max_bytes is not None and used.counted_bytes + size > used.max_bytes:
         text = f"{used.max_bytes} bytes and has {used.counted_bytes}; {folders} folders need {size} more"
         raise Refused(Reason.QUOTA_EXCEEDED, f"{holder} may store {text}.")
-    if used.max_objects is not None and folders > (allowed := used.max_objects * FOLDERS_PER_OBJECT):
+    if used.max_objects is None:
+        return
+    allowed = used.max_objects * FOLDERS_PER_OBJECT
+    if folders > allowed:
         raise Refused(
             Reason.QUOTA_EXCEEDED, f"{holder} may have {allowed} folders, and would have {folders}."
         )

@@ -51,8 +51,10 @@ class Rename:
         one.
         """
         try:
-            found = await self._storage.stat(self._source.name)
-            if not await self._attempt((found and found.fingerprint) or "", None):
+            file = await self._storage.stat(self._source.name)
+            fingerprint = "" if file is None else file.fingerprint
+            is_renamed = await self._attempt(fingerprint, copy=None)
+            if not is_renamed:
                 await self._copy()
         except (TokenMismatch, BlobMissing) as fault:
             raise Refused(Reason.SOURCE_CHANGED) from fault
@@ -61,9 +63,13 @@ class Rename:
         # The bytes are copied without an intent, which would expire during a long copy.
         copy = await self._storage.stage_rename(self._source, self._name)
         try:
-            await self._attempt(await copy.seal(), copy)
+            fingerprint = await copy.seal()
+            await self._attempt(fingerprint, copy)
         finally:
-            await (copy.settle() if self._is_published else discard(copy))
+            if self._is_published:
+                await copy.settle()
+            else:
+                await discard(copy)
 
     async def _attempt(self, fingerprint: str, copy: NativeStaged | None) -> bool:
         """Attempt the rename under an intent. Returns ``False`` if the file must be copied."""
@@ -71,7 +77,7 @@ class Rename:
         command = self._command
         bucket = self._command.bucket
         keys = (command.source, command.key)
-        first, second = sorted(keys)
+        first, second = sorted(keys)  # without a fixed order, two opposite renames could deadlock
         async with gateway.keys.hold((bucket, first)), gateway.keys.hold((bucket, second)):
             with gateway.acting() as reservation:
                 expected = await gateway.reserve(ReserveRename, reservation, fingerprint, command, *keys)
@@ -92,7 +98,7 @@ class Rename:
         except UNCHANGED:
             await give_up(self._engines, self._command, reservation)
             raise
-        if blob is None:
+        if blob is None:  # the two names are on different mounts
             await give_up(self._engines, self._command, reservation)
             return False
         if copy is not None:
@@ -108,7 +114,8 @@ class Rename:
     async def _resolve(self, reservation: str) -> None:
         """Update the rows to match the files after an error."""
         try:
-            if intents := await rename_intents(self._engines, self._command, reservation):
+            intents = await rename_intents(self._engines, self._command, reservation)
+            if intents:
                 await resolve_rename(self._engines, intents[0], self._command)
         except FAULTS:
             for key in (self._command.key, self._command.source):

@@ -92,37 +92,49 @@ async def adopt_file(
     """
     storage = engines.storage
     assert isinstance(storage, WatchedBackend)
-    reading, etag, modified, attributes = reading or Reading(storage), "", 0, Attributes()
-    for remaining in reversed(range(MAX_READS + 1)):
-        found = await reading.stat(name)
-        if found is None and seq and reservation is None and await _has_tags_or_acl(engines, name, key):
-            await asyncio.sleep(SAVE_TIME)
-            found = await reading.stat(name)
-        if found is None:
+    reading = reading or Reading(storage)
+    ends_intent = reservation is not None
+    etag = ""
+    modified = 0
+    attributes = Attributes()
+    for reads_left in reversed(range(MAX_READS + 1)):
+        file = await reading.stat(name)
+        would_delete_row = file is None and seq != 0
+        if would_delete_row and not ends_intent and await _has_tags_or_acl(engines, name, key):
+            await asyncio.sleep(SAVE_TIME)  # an editor may be replacing the file
+            file = await reading.stat(name)
+        if file is None:
             break
-        row = (await engines.metadata.object(found.bucket, key))[1] if seq else None
-        if seq and (row is None or row.seq != seq):
-            return False
-        if row is not None and row.token == found.token and not is_distrusted and reservation is None:
-            return True
+
+        row = None
+        if seq:
+            _, row = await engines.metadata.object(file.bucket, key)
+            if row is None or row.seq != seq:
+                return False
+            is_current = row.token == file.token and not is_distrusted
+            if is_current and not ends_intent:
+                return True
+
         try:
-            allowed = reading if remaining else Reading(storage, 0)
-            content = await _content(engines, found, row, allowed, is_distrusted=is_distrusted)
-            attributes = await _attributes(storage, found, row, content)
+            # The last attempt reads nothing, so that a file that keeps changing still gets its row.
+            allowed = reading if reads_left else Reading(storage, budget=0)
+            content = await _content(engines, file, row, allowed, is_distrusted=is_distrusted)
+            attributes = await _attributes(storage, file, row, content)
         except (BlobMissing, TokenMismatch):
             continue
         etag = content.etag
-        modified = min(max(found.modified, 0), LATEST)
-        if row is not None and content.is_same and storage.may_be_same(blob_of(row), found):
+        modified = min(max(file.modified, 0), LATEST)
+        if row is not None and content.is_same and storage.may_be_same(blob_of(row), file):
             modified = row.modified
         break
-    log.debug("another program %s %s", "removed" if found is None else "wrote", name)
+    log.debug("another program %s %s", "removed" if file is None else "wrote", name)
+    has_file_commands = getattr(engines.metadata, "has_file_commands", False)
     done: bool = await engines.apply(
-        AdoptFile if getattr(engines.metadata, "has_file_commands", False) else AdoptObject,
+        AdoptFile if has_file_commands else AdoptObject,
         bucket=bucket,
         key=key,
         seq=seq,
-        content=None if found is None else Content(size=found.size, blob=name, token=found.token),
+        content=None if file is None else Content(size=file.size, blob=name, token=file.token),
         etag=etag,
         owner=owner,
         modified=modified,
@@ -139,30 +151,32 @@ async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
 
 
 async def _attributes(
-    storage: WatchedBackend, found: UpstreamObject, row: ObjectRecord | None, content: _Content
+    storage: WatchedBackend, file: UpstreamObject, row: ObjectRecord | None, content: _Content
 ) -> Attributes:
     # Headers and metadata belong to bytes, so those of the row never pass to other bytes.
-    headers = found.headers
-    metadata = found.metadata
+    headers = file.headers
+    metadata = file.metadata
     if row is not None:
         blob = blob_of(row)
         known = row.properties.attributes
-        is_kept = storage.may_be_same(blob, found) if content.is_same is None else content.is_same
-        is_repeated = (headers, metadata) == (known.headers, known.metadata)
-        is_suspect = headers and not (is_kept and is_repeated)
-        if is_suspect and await storage.reject_headers(blob, found, are_of_blob=is_repeated):
+        has_same_bytes = storage.may_be_same(blob, file) if content.is_same is None else content.is_same
+        has_same_headers = headers == known.headers and metadata == known.metadata
+
+        # A file keeps its headers when another program edits it, so they may describe the old bytes.
+        may_be_outdated = headers and not (has_same_bytes and has_same_headers)
+        if may_be_outdated and await storage.reject_headers(blob, file, are_of_blob=has_same_headers):
             headers = {}
             metadata = {}
-        if not headers and is_kept:
+        if not headers and has_same_bytes:
             headers = known.headers
             metadata = known.metadata
-    headers = headers or {"content-type": guess_content_type(found.key) or DEFAULT_TYPE}
+    headers = headers or {"content-type": guess_content_type(file.key) or DEFAULT_TYPE}
     return Attributes(headers=dict(headers), metadata=dict(metadata), checksum=content.checksum)
 
 
 async def _content(
     engines: Engines,
-    found: UpstreamObject,
+    file: UpstreamObject,
     row: ObjectRecord | None,
     reading: Reading,
     *,
@@ -171,29 +185,38 @@ async def _content(
     """ETag and checksum: those of the row if the bytes are the same. Raises BlobMissing, TokenMismatch."""
     storage = engines.storage
     assert isinstance(storage, WatchedBackend)
-    if row is None or row.size != found.size:
-        return _Content(await _new_etag(engines, found, reading), is_same=False)
+    if row is None or row.size != file.size:
+        return _Content(await _new_etag(engines, file, reading), is_same=False)
+
+    # First try to decide without reading the file.
     same = _Content(row.etag, await _checksum(engines, row), is_same=True)
-    if found.etag == row.etag or (storage.is_at(blob_of(row), found) and not is_distrusted):
+    if file.etag == row.etag:
         return same
-    if same.checksum is None and found.etag and MD5.fullmatch(row.etag):
-        return _Content(found.etag, is_same=False)
+    if storage.is_at(blob_of(row), file) and not is_distrusted:
+        return same
+    if same.checksum is None and file.etag and MD5.fullmatch(row.etag):
+        return _Content(file.etag, is_same=False)  # both ETags are an MD5, and they differ
+
+    # If the row has a digest, compare the bytes with it.
     if same.checksum is not None or MD5.fullmatch(row.etag):
-        digests = await _read(engines, found, reading, MAX_COMPARED, same.checksum)
+        digests = await _read(engines, file, reading, MAX_COMPARED, same.checksum)
         if digests is not None:
-            if not digests.mismatch(found.size, row.etag, same.checksum):
+            if not digests.mismatch(file.size, row.etag, same.checksum):
                 return same
-            return _Content(digests.md5 if found.size <= MAX_HASHED else etag_of_token(found), is_same=False)
-    if not is_distrusted and storage.is_harmless(blob_of(row), found):
+            etag = digests.md5 if file.size <= MAX_HASHED else etag_of_token(file)
+            return _Content(etag, is_same=False)
+
+    # The bytes cannot be compared, so only the tokens are left.
+    if not is_distrusted and storage.is_harmless(blob_of(row), file):
         return same
-    return _Content(await _new_etag(engines, found, reading), is_same=False if is_distrusted else None)
+    return _Content(await _new_etag(engines, file, reading), is_same=False if is_distrusted else None)
 
 
-async def _new_etag(engines: Engines, found: UpstreamObject, reading: Reading) -> str:
-    if found.etag:
-        return found.etag
-    digests = await _read(engines, found, reading, MAX_HASHED)
-    return etag_of_token(found) if digests is None else digests.md5
+async def _new_etag(engines: Engines, file: UpstreamObject, reading: Reading) -> str:
+    if file.etag:
+        return file.etag
+    digests = await _read(engines, file, reading, MAX_HASHED)
+    return etag_of_token(file) if digests is None else digests.md5
 
 
 async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
@@ -202,18 +225,18 @@ async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
 
 
 async def _read(
-    engines: Engines, found: UpstreamObject, reading: Reading, limit: int, checksum: Checksum | None = None
+    engines: Engines, file: UpstreamObject, reading: Reading, limit: int, checksum: Checksum | None = None
 ) -> RunningDigests | None:
     """Compute the digests of a file. ``None`` if it is too large or unreadable; it is still listed then."""
-    if found.size > min(limit, reading.budget):
+    if file.size > min(limit, reading.budget):
         return None
-    reading.budget -= found.size
+    reading.budget -= file.size
     digests = RunningDigests(None if checksum is None else checksum.algorithm)
-    if not found.size:
+    if not file.size:
         return digests
     try:
         async with reading.turn:
-            reader = await engines.storage.open(Blob(name=found.name, size=found.size, token=found.token))
+            reader = await engines.storage.open(Blob(name=file.name, size=file.size, token=file.token))
             try:
                 async for piece in reader:
                     await digests.update(piece)

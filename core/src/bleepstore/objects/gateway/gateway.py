@@ -259,12 +259,14 @@ class GatewayObjects(ObjectStore):
         await self.gateway.marker.confirm()
         try:
             staged = await copy()
-            return staged, (await _fill(staged, _nothing()))[1]
+            _, fingerprint = await _fill(staged, _nothing())
         except EncryptionRefused:
             raise
         except Unsupported:
+            # The cloud cannot make this copy, so the bytes pass through this server.
             staged = await self._stage(target, length)
-            return staged, (await _fill(staged, self.read(source, start, length)))[1]
+            _, fingerprint = await _fill(staged, self.read(source, start, length))
+        return staged, fingerprint
 
     async def remove(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
         return await self.gateway.delete(bucket, command)
@@ -323,8 +325,8 @@ class GatewayObjects(ObjectStore):
         self, found: ObjectRecord, start: int, length: int, customer_key: CustomerKey | None = None
     ) -> bytes | BodyStream:
         """Open an object in the cloud, even an empty one: it may have changed. Whole reads are verified."""
-        whole = length == found.size > 0
-        checksum = await known_checksum(self.metadata, found) if whole else None
+        is_whole = length > 0 and length == found.size
+        checksum = await known_checksum(self.metadata, found) if is_whole else None
         reader = await self._reader(found, start, length, customer_key)
         body = UpstreamBody(found.blob or "", reader, checksum)
         return body if length > AT_ONCE else await body.read()
@@ -354,7 +356,8 @@ class GatewayObjects(ObjectStore):
             return await self._upstream.open_with_key(blob, customer_key.reveal(), start, length)
         except (AccessRefused, Unsupported) as fault:
             # The cloud may check the key before the token. Then an object with another key is refused.
-            if (customer_key is not None or isinstance(fault, Unsupported)) and await self.is_stale(record):
+            may_be_about_key = customer_key is not None or isinstance(fault, Unsupported)
+            if may_be_about_key and await self.is_stale(record):
                 raise TokenMismatch(f"{blob.name}: another program has replaced the object") from fault
             raise
 

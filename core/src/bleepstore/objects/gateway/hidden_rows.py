@@ -42,14 +42,17 @@ BUCKETS = 1000
 
 def excluded_part(backend: WatchedBackend, bucket: str, key: str) -> str:
     """The beginning of an excluded key up to its excluded name. It is empty if that is the bucket."""
-    ends = (0, *(at + 1 for at, character in enumerate(key) if character == "/"))
-    return next((key[:end] for end in ends if backend.is_excluded(f"{bucket}/{key[:end]}")), key)
+    folders = [key[: at + 1] for at, character in enumerate(key) if character == "/"]
+    for prefix in ("", *folders):
+        if backend.is_excluded(f"{bucket}/{prefix}"):
+            return prefix
+    return key
 
 
 class HiddenRows:
     def __init__(self, metadata: MetadataEngine, backend: WatchedBackend) -> None:
         self.buckets: Collection[int] | None = None
-        """The ids of the buckets that may have such rows. ``None``: no scan of this run has told yet."""
+        """The ids of the buckets that may have such rows. ``None``: no scan of this run has finished."""
         self._metadata = metadata
         self._backend = backend
         self._names: dict[int, str] = {}
@@ -79,22 +82,23 @@ class HiddenRows:
 
     async def _stored_name(self, bucket: int) -> str | None:
         if bucket not in self._names:
-            self._names = {one.id: one.name for one in await self.stored_buckets()}
+            self._names = {record.id: record.name for record in await self.stored_buckets()}
         return self._names.get(bucket)
 
     async def stored_buckets(self) -> list[BucketRecord]:
-        """All buckets, also the excluded ones."""
+        """All buckets, including the excluded ones."""
         buckets = list[BucketRecord]()
         while True:
             after = buckets[-1].name if buckets else ""
             try:
                 page = await self._all_buckets(after=after, limit=BUCKETS)
             except (MetadataDamaged, TypeError, AttributeError):  # a damaged value can have any type
-                if (read := getattr(self._metadata, "intact_buckets", None)) is None:
+                read = getattr(self._metadata, "intact_buckets", None)
+                if read is None:
                     raise
                 intact = await read(after=after, limit=BUCKETS)
                 page = Listing(entries=intact, truncated=len(intact) == BUCKETS)
-            buckets += (one for one in page.entries if not isinstance(one, str))
+            buckets += (record for record in page.entries if not isinstance(record, str))
             if not page.truncated:
                 return buckets
 
@@ -103,7 +107,8 @@ class HiddenRows:
         default = getattr(MetadataEngine, name).__get__(self._metadata)
 
         async def read(bucket: int, *arguments: Any, **options: Any) -> Any:
-            return await (default if self._may_have(bucket) else own)(bucket, *arguments, **options)
+            implementation = default if self._may_have(bucket) else own
+            return await implementation(bucket, *arguments, **options)
 
         return read
 
@@ -119,7 +124,8 @@ class HiddenRows:
         self, bucket: int, *, prefix: str, delimiter: str, after: str, limit: int
     ) -> Listing[ObjectEntry]:
         """List the objects that are not hidden, and the common prefixes that have such an object."""
-        if (name := await self._name(bucket)) is None:
+        name = await self._name(bucket)
+        if name is None:
             return await self._list_objects(
                 bucket, prefix=prefix, delimiter=delimiter, after=after, limit=limit
             )
@@ -132,6 +138,7 @@ class HiddenRows:
             )
             for entry in page.entries:
                 if isinstance(entry, str):
+                    # With the limit 0, a listing is truncated if it has a visible object.
                     below = await self.list_objects(bucket, prefix=entry, delimiter="", after=after, limit=0)
                     is_hidden = not below.truncated
                 else:
@@ -177,28 +184,32 @@ class HiddenRows:
         """The position after a key. It skips the rest of an excluded folder, which can have many rows."""
         if not self._backend.is_excluded(f"{bucket}/{key}"):
             return key
-        folder = excluded_part(self._backend, bucket, key)
-        return max(key, folder + LAST) if folder[-1:] in ("", "/") else key
+        excluded = excluded_part(self._backend, bucket, key)
+        is_folder = excluded == "" or excluded.endswith("/")
+        return max(key, excluded + LAST) if is_folder else key
 
     async def aged_versions(
         self, bucket: int, *, prefix: str, after: tuple[str, int], limit: int
     ) -> Sequence[AgedVersion]:
         """Read a page without the hidden versions. Only the last page is short."""
-        name, versions = await self._name(bucket), list[AgedVersion]()
+        name = await self._name(bucket)
+        versions = list[AgedVersion]()
         while True:
             page = await self._aged_versions(bucket, prefix=prefix, after=after, limit=limit)
             if name is None:
                 return page
-            versions += (one for one in page if not self._backend.is_excluded(f"{name}/{one.key}"))
+            versions += (
+                version for version in page if not self._backend.is_excluded(f"{name}/{version.key}")
+            )
             if len(page) < limit or len(versions) >= limit:
                 return versions[:limit]
             after = self._beyond(name, page[-1].key), 0
 
     async def copy_versions(self, bucket: int, file: Path, *, prefix: str = "", older: bool = False) -> bool:
         """Copy the versions unless some may be hidden. If it returns ``False``, the caller reads listings."""
-        return not self._may_have(bucket) and await self._copy_versions(
-            bucket, file, prefix=prefix, older=older
-        )
+        if self._may_have(bucket):
+            return False
+        return await self._copy_versions(bucket, file, prefix=prefix, older=older)
 
     async def list_buckets(self, owner: str, *, prefix: str, after: str, limit: int) -> Listing[BucketRecord]:
         return await self._served_buckets(partial(self._list_buckets, owner, prefix=prefix), after, limit)
@@ -212,8 +223,8 @@ class HiddenRows:
         entries = list[BucketRecord]()
         while True:
             page = await read(after=after, limit=limit - len(entries))
-            buckets = [one for one in page.entries if not isinstance(one, str)]
-            entries += (one for one in buckets if not self._backend.is_excluded(f"{one.name}/"))
+            buckets = [record for record in page.entries if not isinstance(record, str)]
+            entries += (record for record in buckets if not self._backend.is_excluded(f"{record.name}/"))
             if not page.truncated or len(entries) == limit:
                 return Listing(entries=entries, truncated=page.truncated)
             after = buckets[-1].name

@@ -46,12 +46,15 @@ async def resolve(engines: Engines, intent: Intent) -> Committed | Deleted | Non
         await resolve_rename(engines, intent, announced)
         return None
     name = engines.storage.name_of(intent.bucket_name, intent.key)
-    found = await engines.storage.stat(name)
+    upstream = await engines.storage.stat(name)
     reservation = intent.reservation
-    result = await _record_if_published(engines, intent, found)
+    result = await _record_if_published(engines, intent, upstream)
     if result is not None:
         return result
-    if intent.seq and (found.token if found is not None else "") != intent.token:
+
+    token = "" if upstream is None else upstream.token
+    has_stale_row = intent.seq != 0 and token != intent.token
+    if has_stale_row:
         await adopt(
             engines,
             name,
@@ -77,14 +80,14 @@ async def resolve_if_interrupted(engines: Engines, intent: Intent) -> bool:
     return True
 
 
-async def complete_if_published(engines: Engines, intent: Intent, found: UpstreamObject | None) -> bool:
+async def complete_if_published(engines: Engines, intent: Intent, upstream: UpstreamObject | None) -> bool:
     """Record a write that has reached the cloud, even if its process may be alive. Returns whether it ended.
 
-    ``found`` must differ from the state in the row: otherwise a write of the same bytes that is still on its
-    way would look as if it had arrived. Raises the errors of the metadata engine.
+    ``upstream`` must differ from the state in the row: otherwise a write of the same bytes that is still on
+    its way would look as if it had arrived. Raises the errors of the metadata engine.
     """
     try:
-        return await _record_if_published(engines, intent, found) is not None
+        return await _record_if_published(engines, intent, upstream) is not None
     except Refused as refused:
         if refused.reason is not Reason.RESERVATION_LOST:
             raise
@@ -92,54 +95,53 @@ async def complete_if_published(engines: Engines, intent: Intent, found: Upstrea
 
 
 async def _record_if_published(
-    engines: Engines, intent: Intent, found: UpstreamObject | None
+    engines: Engines, intent: Intent, upstream: UpstreamObject | None
 ) -> Committed | Deleted | None:
-    """Apply the command of an intent if ``found`` is the result of its write."""
+    """Apply the command of an intent if ``upstream`` is the result of its write."""
     command = intent.command
     reservation = intent.reservation
     if isinstance(command, DeleteObject):
-        if found is not None:
+        if upstream is not None:
             return None
         deleted: Deleted = await engines.record(replace(command, reservation=reservation))
         return deleted
-    if found is None or not await _succeeded(engines, intent, command, found):
+    if upstream is None or not await _succeeded(engines, intent, command, upstream):
         return None
     assert command.content is not None
     name = engines.storage.name_of(intent.bucket_name, intent.key)
-    content = Content(size=command.content.size, blob=name, token=found.token)
+    content = Content(size=command.content.size, blob=name, token=upstream.token)
     if engines.storage.repeats_tokens:
-        command = replace(command, at=max(command.at, found.modified))  # as after a publish
+        command = replace(command, at=max(command.at, upstream.modified))  # as after a publish
     if isinstance(command, CommitObject):
-        command = as_reported(command, found.encryption)
+        command = as_reported(command, upstream.encryption)
     committed: Committed = await engines.record(replace(command, content=content, reservation=reservation))
     log.info("an interrupted write of %s had reached %s, and is now recorded", name, engines.upstream)
     return result_of(command, committed)
 
 
 async def _succeeded(
-    engines: Engines, intent: Intent, command: CommitObject | CompleteUpload, found: UpstreamObject
+    engines: Engines, intent: Intent, command: CommitObject | CompleteUpload, upstream: UpstreamObject
 ) -> bool:
     assert command.content is not None
-    if intent.fingerprint and found.fingerprint:
-        if found.fingerprint != intent.fingerprint:
+    if intent.fingerprint and upstream.fingerprint:
+        if upstream.fingerprint != intent.fingerprint:
             return False
-        if found.token != intent.token or isinstance(command, CompleteUpload):
+        if upstream.token != intent.token or isinstance(command, CompleteUpload):
             return True
         # The old object had the same bytes, and tokens are digests of the bytes. So compare the attributes.
-    elif found.token == intent.token or found.size != command.content.size:
+    elif upstream.token == intent.token or upstream.size != command.content.size:
         return False
     announced = await _intended_attributes(engines, intent, command)
     if announced is None:
         return False
     requested = announced.encryption
-    reported = found.encryption
+    reported = upstream.encryption
     if requested is not None and (reported is None or reported.algorithm != requested.algorithm):
         return False
     if is_sse_c(requested):
-        return found.token != intent.token
-    return dict(found.headers) == dict(announced.headers) and (
-        _lower(found.metadata) == _lower(announced.metadata)
-    )
+        return upstream.token != intent.token
+    has_same_headers = dict(upstream.headers) == dict(announced.headers)
+    return has_same_headers and _lower(upstream.metadata) == _lower(announced.metadata)
 
 
 async def _intended_attributes(

@@ -1,4 +1,4 @@
-"""Tells a write what became of it after another process has ended its intent.
+"""Finds the result of a write whose intent another process has ended.
 
 There are two ways to lose an intent:
 
@@ -50,10 +50,12 @@ async def is_unrecorded(
     if row is not None and row.seq != expected.seq and row.token == content.token:
         # A row that was adopted from the cloud has no checksum, and has kept the old ACL.
         is_adopted = row.properties.attributes.checksum is None
-        if not is_adopted or (isinstance(command, CommitObject) and _has_access_of(row, command)):
+        if not is_adopted:
             return False
-    found = await engines.storage.stat(content.blob)
-    return found is not None and found.token == content.token
+        if isinstance(command, CommitObject) and _has_access_of(row, command):
+            return False  # the adopted row already has the owner, ACL and tags of this write
+    upstream = await engines.storage.stat(content.blob)
+    return upstream is not None and upstream.token == content.token
 
 
 def replaced_result(command: CommitObject) -> Committed:

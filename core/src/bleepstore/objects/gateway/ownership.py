@@ -92,7 +92,8 @@ async def _check_claim(
     metadata: MetadataEngine, storage: NativeBackend, owner: str | None, *, is_forced: bool
 ) -> None:
     place = getattr(storage, "place", "the cloud")
-    if owner == BACKUPS or (owner is None and await _has_backups(metadata, storage)):
+    is_unmarked_backup_target = owner is None and await _has_backups(metadata, storage)
+    if owner == BACKUPS or is_unmarked_backup_target:
         raise StoreMismatch(f"{place}: is a backup target, which cannot be claimed: check the prefix")
 
     sample = await sample_rows(metadata)

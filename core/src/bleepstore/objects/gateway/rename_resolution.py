@@ -22,35 +22,51 @@ async def resolve_rename(engines: Engines, intent: Intent, command: RenameObject
     if len(intents) < 2 or row is None or row.seq != command.seq:  # it was being given up
         await give_up(engines, command, reservation)
         return
-    _, old = await engines.metadata.object(intent.bucket_name, command.key)
+
+    _, replaced = await engines.metadata.object(intent.bucket_name, command.key)
     source = blob_of(row)
     name = storage.name_of(intent.bucket_name, command.key)
     await storage.recover_rename(source.name, name)
-    remaining, found = await storage.stat(source.name), await storage.stat(name)
-    if found is None or not _has_arrived(storage, intent, source, remaining, old, found):
+    at_source = await storage.stat(source.name)
+    at_target = await storage.stat(name)
+    if at_target is None or not _has_arrived(storage, intent, source, at_source, replaced, at_target):
         await give_up(engines, command, reservation)
         return
+
     # If another program has changed the file, the old token makes the row stale.
-    token = found.token if intent.fingerprint and found.fingerprint == intent.fingerprint else source.token
+    token = at_target.token if _has_fingerprint_of(at_target, intent) else source.token
     blob = Blob(name=name, size=source.size, token=token)
-    await commit_rename(engines, command, reservation, blob, keeps_source=remaining is not None)
+    await commit_rename(engines, command, reservation, blob, keeps_source=at_source is not None)
 
 
 def _has_arrived(
     storage: WatchedBackend,
     intent: Intent,
     source: Blob,
-    remaining: UpstreamObject | None,
-    old: ObjectRecord | None,
-    found: UpstreamObject,
+    at_source: UpstreamObject | None,
+    replaced: ObjectRecord | None,
+    at_target: UpstreamObject,
 ) -> bool:
-    """Whether ``found`` may have the bytes of the source. Other programs may have changed both names."""
-    is_left = remaining is not None and storage.may_be_same(source, remaining)
-    if is_left and old is not None and storage.is_at(blob_of(old), found):
-        return False
-    if (intent.fingerprint and found.fingerprint == intent.fingerprint) or storage.may_be_same(source, found):
+    """Whether ``at_target`` may have the bytes of the source. Other programs may have changed both names.
+
+    ``at_source`` and ``at_target`` are the files with the two names now. ``replaced`` is the target's row.
+    """
+    is_source_in_place = at_source is not None and storage.may_be_same(source, at_source)
+    if is_source_in_place and replaced is not None and storage.is_at(blob_of(replaced), at_target):
+        return False  # neither name has changed
+    if _has_fingerprint_of(at_target, intent) or storage.may_be_same(source, at_target):
         return True
-    return not is_left and not (old is not None and storage.may_be_same(blob_of(old), found))
+
+    # The target does not look like the source. It can still be the source after an edit, unless the source
+    # is in its old place, or the target is the file that the rename was to replace.
+    if is_source_in_place:
+        return False
+    is_replaced_file = replaced is not None and storage.may_be_same(blob_of(replaced), at_target)
+    return not is_replaced_file
+
+
+def _has_fingerprint_of(file: UpstreamObject, intent: Intent) -> bool:
+    return bool(intent.fingerprint) and file.fingerprint == intent.fingerprint
 
 
 async def rename_intents(engines: Engines, command: RenameObject, reservation: str) -> list[Intent]:

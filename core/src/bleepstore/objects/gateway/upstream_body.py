@@ -65,7 +65,8 @@ class UpstreamBody:
             else:
                 await asyncio.to_thread(digest.update, piece)
             yield piece
-        if (value := digest.base64()) != checksum.value:
+        value = digest.base64()
+        if value != checksum.value:
             raise Damaged(
                 f"{self._name}: the data has the {checksum.algorithm} {value} instead of {checksum.value}"
             )

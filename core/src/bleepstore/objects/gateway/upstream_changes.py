@@ -48,7 +48,7 @@ async def adopt(
 ) -> bool:
     """Update the row of a key to the current state of the cloud, if the row still has the number ``seq``.
 
-    Returns whether it had. Raises StorageFault, Refused.
+    Returns whether the row had that number. Raises StorageFault, Refused.
     """
     if isinstance(engines.storage, WatchedBackend):
         from bleepstore.objects.gateway.foreign_files import adopt_file
@@ -56,88 +56,97 @@ async def adopt(
         return await adopt_file(
             engines, name, bucket=bucket, key=key, seq=seq, owner=owner, reservation=reservation
         )
-    is_served = served_cloud(engines.storage) is not None
-    for _ in range(MAX_ATTEMPTS):
-        found = await engines.storage.stat(name)
-        row = None if found is None else await _row(engines, found, seq)
-        same = row if found and row and (row.token, row.size) == (found.token, found.size) else None
-        encryption = None if found is None else _encryption(found, row, same_bytes=same is not None)
-        try:
-            if found is None or same is not None:
-                etag = "" if same is None else same.etag
-            elif is_served and not is_sse_c(found.encryption):
-                etag = found.etag or etag_of_token(found)  # a scan must not download the bucket
-            else:
-                etag = found.etag or await _digest(engines, found)
-        except (BlobMissing, TokenMismatch):
-            continue
-        except Unsupported:
-            if found is None or not (is_sse_c(found.encryption) and engines.metadata.encrypts):
-                raise
-            etag = found.token
-            encryption = for_row(found.encryption)
-        if found is not None:
-            found = with_valid_headers(found)
-        if found is not None and same is not None and is_sse_c(found.encryption):
-            known = same.properties.attributes  # the cloud shows them only to a caller with the key
-            found = replace(found, headers=known.headers, metadata=known.metadata)
-        log.log(
-            logging.DEBUG if is_served else logging.INFO,
-            "another program %s %s in the cloud: updating the metadata",
-            "removed" if found is None else "changed",
-            name,
-        )
+
+    async def update_row(content: Content | None, etag: str, modified: int, attributes: Attributes) -> bool:
         done: bool = await engines.apply(
             AdoptObject,
             bucket=bucket,
             key=key,
             seq=seq,
-            content=None if found is None else Content(size=found.size, blob=name, token=found.token),
+            content=content,
             etag=etag,
             owner=owner,
-            modified=0 if found is None else found.modified,
-            attributes=Attributes()
-            if found is None
-            else Attributes(
-                headers=dict(found.headers),
-                metadata=dict(found.metadata),
-                checksum=None if same is None else await _checksum(engines, same),
-                encryption=encryption,
-            ),
+            modified=modified,
+            attributes=attributes,
             reservation=reservation,
         )
         return done
+
+    is_served = served_cloud(engines.storage) is not None
+    log_level = logging.DEBUG if is_served else logging.INFO
+    for _ in range(MAX_ATTEMPTS):
+        upstream = await engines.storage.stat(name)
+        if upstream is None:
+            log.log(log_level, "another program removed %s in the cloud: updating the metadata", name)
+            return await update_row(content=None, etag="", modified=0, attributes=Attributes())
+
+        row = await _row(engines, upstream, seq)
+        has_same_bytes = row is not None and row.token == upstream.token and row.size == upstream.size
+        row_of_same_bytes = row if has_same_bytes else None
+        encryption = _encryption(upstream, row, same_bytes=has_same_bytes)
+        try:
+            if row_of_same_bytes is not None:
+                etag = row_of_same_bytes.etag
+            elif is_served and not is_sse_c(upstream.encryption):
+                etag = upstream.etag or etag_of_token(upstream)  # a scan must not download the bucket
+            else:
+                etag = upstream.etag or await _digest(engines, upstream)
+        except (BlobMissing, TokenMismatch):
+            continue  # the object has changed again while it was read
+        except Unsupported:
+            # An object with SSE-C cannot be read without its key.
+            if not (is_sse_c(upstream.encryption) and engines.metadata.encrypts):
+                raise
+            etag = upstream.token
+            encryption = for_row(upstream.encryption)
+
+        upstream = with_valid_headers(upstream)
+        if row_of_same_bytes is not None and is_sse_c(upstream.encryption):
+            # The cloud shows the headers and the metadata only to a caller with the key.
+            known = row_of_same_bytes.properties.attributes
+            upstream = replace(upstream, headers=known.headers, metadata=known.metadata)
+
+        log.log(log_level, "another program changed %s in the cloud: updating the metadata", name)
+        checksum = None if row_of_same_bytes is None else await _checksum(engines, row_of_same_bytes)
+        attributes = Attributes(
+            headers=dict(upstream.headers),
+            metadata=dict(upstream.metadata),
+            checksum=checksum,
+            encryption=encryption,
+        )
+        content = Content(size=upstream.size, blob=name, token=upstream.token)
+        return await update_row(content, etag, upstream.modified, attributes)
     raise Unavailable(f"{name}: the object is changing in the cloud faster than it can be read")
 
 
-def with_valid_headers(found: UpstreamObject) -> UpstreamObject:
+def with_valid_headers(upstream: UpstreamObject) -> UpstreamObject:
     """Convert text that a reply could not carry. Google, for example, accepts any JSON string."""
     headers = {}
-    for name, text in found.headers.items():
+    for name, text in upstream.headers.items():
         value = _CONTROL.sub(" ", text)
         is_latin_1 = max(value, default="") <= "\xff"
         # A row has the bytes of a header as Latin-1.
         headers[name] = value if is_latin_1 else value.encode(errors="replace").decode("latin-1")
     metadata = {
-        quote(name, _IN_HEADER_NAMES, errors="replace"): value for name, value in found.metadata.items()
+        quote(name, _IN_HEADER_NAMES, errors="replace"): value for name, value in upstream.metadata.items()
     }
-    return replace(found, headers=headers, metadata=metadata)
+    return replace(upstream, headers=headers, metadata=metadata)
 
 
-async def _row(engines: Engines, found: UpstreamObject, seq: int) -> ObjectRecord | None:
+async def _row(engines: Engines, upstream: UpstreamObject, seq: int) -> ObjectRecord | None:
     """The row of the object, if it has the number ``seq``."""
     if not seq:
         return None
-    _, row = await engines.metadata.object(found.bucket, found.key)
+    _, row = await engines.metadata.object(upstream.bucket, upstream.key)
     return row if row is not None and row.seq == seq else None
 
 
-def _encryption(found: UpstreamObject, row: ObjectRecord | None, *, same_bytes: bool) -> Encryption | None:
+def _encryption(upstream: UpstreamObject, row: ObjectRecord | None, *, same_bytes: bool) -> Encryption | None:
     """The encryption for the new row. A new SSE-C is recorded only after a read has failed."""
     recorded = None if row is None else row.properties.attributes.encryption
-    if is_sse_c(found.encryption):
+    if is_sse_c(upstream.encryption):
         return recorded if same_bytes else None
-    return None if recorded is None else for_row(found.encryption)
+    return None if recorded is None else for_row(upstream.encryption)
 
 
 async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
@@ -148,10 +157,10 @@ async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
     return await known_checksum(engines.metadata, row) or checksum
 
 
-async def _digest(engines: Engines, found: UpstreamObject) -> str:
+async def _digest(engines: Engines, upstream: UpstreamObject) -> str:
     """Read an object and compute its MD5."""
     digest = hashlib.md5(usedforsecurity=False)
-    reader = await engines.storage.open(Blob(name=found.name, size=found.size, token=found.token))
+    reader = await engines.storage.open(Blob(name=upstream.name, size=upstream.size, token=upstream.token))
     try:
         async for piece in reader:
             digest.update(piece)
