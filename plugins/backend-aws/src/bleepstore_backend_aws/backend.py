@@ -85,7 +85,8 @@ class AwsBackend(AwsBucket):
         try:
             marker: dict[str, Any] = json.loads(content)
         except ValueError as error:
-            if (line := super().decode_marker(content))["version"].isdecimal():
+            line = super().decode_marker(content)
+            if line["version"].isdecimal():
                 # A gateway writes JSON, and a backup target writes one line.
                 raise StoreMismatch(
                     f"{self.place}: belongs to store {line['store']}, so it is a backup target: use "
@@ -152,10 +153,10 @@ class AwsBackend(AwsBucket):
             await self.calls.run(name, self.delete_at, name, token)
 
     async def stat(self, name: str) -> UpstreamObject | None:
-        found = await self.calls.run(name, state, self.upstream, name)
-        if found is None:
+        existing = await self.calls.run(name, state, self.upstream, name)
+        if existing is None:
             return None
-        return describe(name, self.key_of(name), found, found, digests=self.honoured.etags)
+        return describe(name, self.key_of(name), existing, existing, digests=self.honoured.etags)
 
     # --- writes -----------------------------------------------------------------------------------------
 
@@ -173,7 +174,8 @@ class AwsBackend(AwsBucket):
         return AwsCopy(self, name, source, target)
 
     async def begin_upload(self, name: str, target: Target) -> str:
-        return (await self.begin_encrypted_upload(name, target))[0]
+        handle, _ = await self.begin_encrypted_upload(name, target)
+        return handle
 
     async def begin_encrypted_upload(
         self, name: str, target: Target

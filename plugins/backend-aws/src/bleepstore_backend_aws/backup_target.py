@@ -73,11 +73,8 @@ class AwsBackupTarget(AwsBackend, BatchReads):
         except StorageFault as fault:
             cause = fault.__cause__
             text = str(fault).rstrip(".")
-            if (
-                isinstance(cause, ClientError)
-                and code(cause) == LOCKED
-                and not isinstance(fault, TokenMismatch)
-            ):
+            is_locked = isinstance(cause, ClientError) and code(cause) == LOCKED
+            if is_locked and not isinstance(fault, TokenMismatch):
                 raise BackendFailed(f"{text}. {_LOCK_REMEDY}") from cause
             if isinstance(cause, SSLError) and "CERTIFICATE_VERIFY_FAILED" in text:
                 remedy = "If a private CA signed the certificate, set backup.aws.ca_file"
@@ -121,7 +118,8 @@ class AwsBackupTarget(AwsBackend, BatchReads):
         # The first writes wait for one test of the service, so that a run without changes sends nothing.
         if target is None:
             raise Unsupported(f"{name}: an object needs a bucket and a key")
-        if not self.honoured.put and (self._is_cluster or not self.upstream.single_writer):
+        may_have_other_writers = self._is_cluster or not self.upstream.single_writer
+        if may_have_other_writers and not self.honoured.put:
             if self._test is None or self._test.done():
                 self._test = self.calls.run(self.place, self._test_precondition)
             await asyncio.shield(self._test)
@@ -147,7 +145,7 @@ class AwsBackupTarget(AwsBackend, BatchReads):
             return bytes(body.read())
 
     def _test_precondition(self) -> None:
-        """The refusal of a bucket lock passes, because the lock prevents the same overwrites."""
+        """Check that the service honours If-None-Match, or has a bucket lock, which also stops overwrites."""
         is_honoured = is_refused(self._put_marker, self.encode_marker(self.marker), "")
         if not (is_honoured or self.upstream.has_bucket_lock):
             remedy = "If only one server writes there, set backup.aws.conditions: single_writer"

@@ -81,7 +81,7 @@ class AwsBucket(CloudBucket):
         return "//" in full_name or "\\" in full_name
 
     async def confirm_encryption(self, requested: UpstreamEncryption | None) -> None:
-        """Test an algorithm before its first write, as other services than AWS may ignore the headers.
+        """Test an algorithm before its first write, because services other than AWS may ignore the headers.
 
         Raises EncryptionRefused.
         """
@@ -100,9 +100,12 @@ class AwsBucket(CloudBucket):
     def later(self, what: str, work: Callable[[], None]) -> None:
         """Run ``work`` in the background. If it fails, upkeep does it later."""
         with contextlib.suppress(Unavailable):
-            self.calls.finish(what, work).add_done_callback(_look)
+            self.calls.finish(what, work).add_done_callback(_log_failure)
 
 
-def _look(done: asyncio.Future[None]) -> None:
-    if not done.cancelled() and (error := done.exception()):
+def _log_failure(done: asyncio.Future[None]) -> None:
+    if done.cancelled():
+        return
+    error = done.exception()
+    if error:
         log.warning("cannot clean up now, upkeep will retry: %s", error)

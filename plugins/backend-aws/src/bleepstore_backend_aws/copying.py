@@ -72,14 +72,14 @@ class AwsCopy(AwsObject):
 
     def _check_source(self) -> Mapping[str, Any]:
         """The response to HeadObject. Raises BlobMissing if the source has changed."""
-        found = state(self._upstream, self._source.name)
-        if found is None or token_of(found["ETag"]) != self._token:
+        source = state(self._upstream, self._source.name)
+        if source is None or token_of(source["ETag"]) != self._token:
             raise BlobMissing(
                 f"{self._source.name}: the source was changed or deleted; its token was {self._token}"
             )
-        if is_rewritten(self._source, written(found["LastModified"], found)):
+        if is_rewritten(self._source, written(source["LastModified"], source)):
             raise BlobMissing(f"{self._source.name}: another program has rewritten it with the same bytes")
-        return found
+        return source
 
     def publish_blocking(self, expect: str | None) -> str:
         """Complete the upload, or copy the object with one call."""

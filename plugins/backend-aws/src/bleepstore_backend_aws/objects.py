@@ -77,30 +77,31 @@ def written(modified: datetime, answer: Mapping[str, Any]) -> int:
 def describe(
     name: str,
     place: tuple[str, str] | None,
-    found: Mapping[str, Any],
+    item: Mapping[str, Any],
     answer: Mapping[str, Any],
     *,
     digests: bool,
 ) -> UpstreamObject | None:
     """Convert an object for the contract. Returns ``None`` if its name belongs to no key.
 
-    ``found`` is an entry of a listing, or the response to HeadObject. ``digests``: ETags are MD5.
+    ``item`` is an entry of a listing, or the response to HeadObject. ``digests``: ETags are MD5.
     """
     if place is None:
         return None
-    token = token_of(found["ETag"])
+    token = token_of(item["ETag"])
     # Listings do not show whether an object is encrypted.
-    told = digests and "Size" not in found and not opaque(found) and _DIGEST.fullmatch(token) is not None
+    is_listed = "Size" in item
+    is_digest = digests and not is_listed and not opaque(item) and _DIGEST.fullmatch(token) is not None
     return UpstreamObject(
         name=name,
         bucket=place[0],
         key=place[1],
-        size=found["Size"] if "Size" in found else found["ContentLength"],
+        size=item["Size"] if is_listed else item["ContentLength"],
         token=token,
-        fingerprint=token if told else "",
-        etag=token if told else None,
-        modified=written(found["LastModified"], answer),
-        headers=headers_in(found),
-        metadata=names.metadata_in(found.get("Metadata", {})),
-        encryption=encryption_in(found),
+        fingerprint=token if is_digest else "",
+        etag=token if is_digest else None,
+        modified=written(item["LastModified"], answer),
+        headers=headers_in(item),
+        metadata=names.metadata_in(item.get("Metadata", {})),
+        encryption=encryption_in(item),
     )

@@ -57,38 +57,46 @@ class Honoured:
 def probe(upstream: Upstream) -> Honoured:
     """Test the service with about twenty calls."""
     name = f"{PROBES}{secrets.token_hex(8)}"
-    there, other, folder = (upstream.at(at) for at in (name, f"{name}-copy", f"{name}-folder/"))
-    inside, *alike = (upstream.at(f"{name}-folder{slash}x") for slash in ("/", "//", "\\"))
+    existing = upstream.at(name)
+    other = upstream.at(f"{name}-copy")
+    folder = upstream.at(f"{name}-folder/")
+    inside = upstream.at(f"{name}-folder/x")
+    aliases = [upstream.at(f"{name}-folder//x"), upstream.at(f"{name}-folder\\x")]
     client = upstream.client
-    source = dict(there)
+    source = dict(existing)
     try:
-        etag = token_of(client.put_object(**there, **with_md5(b"abc"))["ETag"])
+        etag = token_of(client.put_object(**existing, **with_md5(b"abc"))["ETag"])
+
+        # Both conditions are false, so the service must refuse each call that has one of them.
         bad = {"IfMatch": quoted("0" * 32)}
         absent = {"IfNoneMatch": "*"}
         put = all(
-            is_refused(client.put_object, **there, **with_md5(b"x"), **condition)
+            is_refused(client.put_object, **existing, **with_md5(b"x"), **condition)
             for condition in (bad, absent)
         )
-        complete = all(is_refused(_complete, client, there, condition) for condition in (bad, absent))
-        delete = is_refused(client.delete_object, **there, **bad)
-        if not put or not complete or not delete:  # a request changed it that should have failed
-            client.put_object(**there, **with_md5(b"abc"))
+        complete = all(is_refused(_complete, client, existing, condition) for condition in (bad, absent))
+        delete = is_refused(client.delete_object, **existing, **bad)
+        if not put or not complete or not delete:  # a call that should have failed has changed the object
+            client.put_object(**existing, **with_md5(b"abc"))
         client.put_object(**other, **with_md5(b"abc"))
         copies = ({"CopySourceIfMatch": quoted("0" * 32)}, bad, absent)
         copy = all(
             is_refused(client.copy_object, **other, CopySource=source, **condition) for condition in copies
         )
+
+        folders = _holds_bytes(client, folder)
+        has_aliases = _holds_bytes(client, inside) and any(_exists(client, alias) for alias in aliases)
         return Honoured(
             put=put,
             complete=complete,
             copy=copy,
             delete=delete,
             etags=etag == _PLAIN,
-            folders=_holds_bytes(client, folder),
-            slashes=not (_holds_bytes(client, inside) and any(_is_there(client, at) for at in alike)),
+            folders=folders,
+            slashes=not has_aliases,
         )
     finally:
-        for place in (there, other, inside, folder):
+        for place in (existing, other, inside, folder):
             with contextlib.suppress(*ERRORS):
                 client.delete_object(**place)
 
@@ -137,7 +145,7 @@ def _holds_bytes(client: Any, place: Mapping[str, str]) -> bool:
     return False
 
 
-def _is_there(client: Any, place: Mapping[str, str]) -> bool:
+def _exists(client: Any, place: Mapping[str, str]) -> bool:
     with contextlib.suppress(ClientError):
         client.head_object(**place)
         return True

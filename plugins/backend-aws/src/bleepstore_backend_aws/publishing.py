@@ -61,21 +61,29 @@ def change(
             condition = expecting(wanted.expect) if honoured else {}
             answer: Mapping[str, Any] = _decided(call, {**arguments, **condition}, attempts)
     except ERRORS as error:
-        if may_have_happened(error) and (found := state(upstream, wanted.name)) is not None:
-            if _is_wanted(found, wanted):
-                return wanted.fingerprint, found
-            if kind(error) is TokenMismatch and opaque(found):
+        existing = state(upstream, wanted.name) if may_have_happened(error) else None
+        if existing is not None:
+            if _is_wanted(existing, wanted):
+                return wanted.fingerprint, existing
+            if kind(error) is TokenMismatch and opaque(existing):
                 # The first attempt may have written this object. After TokenMismatch, the core would take it
                 # for another program's, and give it the old ACL.
                 raise Unavailable(f"{wanted.name}: the response to a write was lost") from error
-        if honoured and upstream.single_writer and wanted.expect is not None and _is_key_mismatch(error):
-            if (body := arguments.get("Body")) is not None:
+
+        has_sent_precondition = honoured and wanted.expect is not None
+        if has_sent_precondition and upstream.single_writer and _is_key_mismatch(error):
+            # A single writer can check the precondition itself, and repeat the call without it.
+            body = arguments.get("Body")
+            if body is not None:
                 body.seek(0)
             return change(upstream, wanted, call, arguments, honoured=False, attempts=attempts)
+
         if wanted.expect and code(error) == "NoSuchKey":
             raise TokenMismatch(f"{wanted.name}: the object was deleted") from error
         raise
-    return token_of(answer.get("ETag") or answer.get("CopyObjectResult", {}).get("ETag")), answer
+
+    etag = answer.get("ETag") or answer.get("CopyObjectResult", {}).get("ETag")
+    return token_of(etag), answer
 
 
 def _is_key_mismatch(error: Exception) -> bool:
@@ -114,12 +122,12 @@ def state(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
             return None
         if status(error) not in REFUSED:
             raise
-        found = _listed(upstream, name)
-        if found is None and status(error) != NAME_REFUSED:
+        listed = _listed(upstream, name)
+        if listed is None and status(error) != NAME_REFUSED:
             raise  # MinIO lists no `a/b` while there is an object `a`
-        if found is not None and status(error) == NAME_REFUSED:  # the name is valid, so a key is missing
-            return {**found, "SSECustomerAlgorithm": "AES256"}
-    return found
+        if listed is not None and status(error) == NAME_REFUSED:  # the name is valid, so a key is missing
+            return {**listed, "SSECustomerAlgorithm": "AES256"}
+    return listed
 
 
 def _listed(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
@@ -148,13 +156,15 @@ def _looked_up(upstream: Upstream, name: str, expect: str | None, *, honoured: b
         yield
         return
     with upstream.alone(name):
-        found = state(upstream, name)
-        if expect != ("" if found is None else token_of(found["ETag"])):
+        existing = state(upstream, name)
+        token = "" if existing is None else token_of(existing["ETag"])
+        if token != expect:
             raise TokenMismatch(f"{name}: upstream has changed; expected {expect or 'no object'}")
         yield
 
 
 def _decided(call: Callable[..., Any], arguments: Mapping[str, Any], attempts: int = MAX_ATTEMPTS) -> Any:
+    """Make a call, and repeat it while the service reports a conflict with another write."""
     for _ in range(attempts - 1):
         try:
             return call(**arguments)
@@ -165,15 +175,15 @@ def _decided(call: Callable[..., Any], arguments: Mapping[str, Any], attempts: i
     return call(**arguments)
 
 
-def _is_wanted(found: Mapping[str, Any], wanted: Wanted) -> bool:
+def _is_wanted(existing: Mapping[str, Any], wanted: Wanted) -> bool:
     """Whether an object has the wanted content, metadata and encryption. It does not matter who wrote it."""
-    if token_of(found["ETag"]) != wanted.fingerprint:
+    if token_of(existing["ETag"]) != wanted.fingerprint:
         return False
     encryption = wanted.target.encryption
-    if encryption is not None and found.get("ServerSideEncryption") != encryption.algorithm:
+    if encryption is not None and existing.get("ServerSideEncryption") != encryption.algorithm:
         return False
-    headers = headers_in(found)
-    same = all(headers.get(name) == value for name, value in wanted.target.headers.items())
-    return same and metadata_in(found.get("Metadata", {})) == {
-        name.lower(): value for name, value in wanted.target.metadata.items()
-    }
+    headers = headers_in(existing)
+    if any(headers.get(name) != value for name, value in wanted.target.headers.items()):
+        return False
+    wanted_metadata = {name.lower(): value for name, value in wanted.target.metadata.items()}
+    return metadata_in(existing.get("Metadata", {})) == wanted_metadata

@@ -94,7 +94,7 @@ class AwsReader(BlobReader):
         self._body = answer["Body"]
         self._check(answer, self._at, self._end)
         if str(answer.get("ServerSideEncryption", "")).startswith("aws:kms"):
-            self._whole = None  # the ETag looks like an MD5, but is none
+            self._whole = None  # the ETag looks like an MD5, but is not one
         return answer
 
     def _check(self, answer: dict[str, Any], start: int, end: int) -> None:
@@ -158,11 +158,13 @@ class AwsReader(BlobReader):
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the pieces, and read the next one at the same time."""
-        piece, self._first = self._first, b""
+        piece = self._first
+        self._first = b""
         while piece:
             running = None
             if self._at < self._end:
-                self._running = running = self._calls.run(self._blob.name, self._read)
+                running = self._calls.run(self._blob.name, self._read)
+                self._running = running
             yield piece
             if running is None:
                 return
@@ -184,6 +186,7 @@ class AwsReader(BlobReader):
         self._drop()
 
     def _drop(self) -> None:
-        body, self._body = self._body, None
+        body = self._body
+        self._body = None
         if body is not None:
             body.close()

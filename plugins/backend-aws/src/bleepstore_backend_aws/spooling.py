@@ -34,11 +34,13 @@ class Pieces:
             return b"".join(iter(lambda: self.read(self._size), b""))
         while self._index < len(self._pieces):
             piece = self._pieces[self._index]
-            found = piece[self._offset : self._offset + size]
-            self._offset += len(found)
-            if found or not size:
-                return found
-            self._index, self._offset, self._before = self._index + 1, 0, self._before + len(piece)
+            data = piece[self._offset : self._offset + size]
+            self._offset += len(data)
+            if data or not size:
+                return data
+            self._index += 1
+            self._offset = 0
+            self._before += len(piece)
         return b""
 
     def seek(self, offset: int, whence: int = 0, /) -> int:
@@ -107,7 +109,8 @@ class Spool:
         """Append to the file, in a thread. Bytes in memory are written there first. Raises OSError."""
         if self._file is None:
             self._file = tempfile.TemporaryFile(dir=self._budget.folder)  # noqa: SIM115
-        pieces, self._pieces = [*self._pieces, data], []
+        pieces = [*self._pieces, data]
+        self._pieces = []
         for piece in pieces:
             self._md5.update(piece)
             self._file.write(piece)
@@ -116,8 +119,8 @@ class Spool:
     def release(self) -> None:
         """Return the memory of bytes that are in the file now. Runs on the event loop."""
         if not self._pieces:
-            taken, self._taken = self._taken, 0
-            self._budget.give(taken)
+            self._budget.give(self._taken)
+            self._taken = 0
 
     def body(self) -> tuple[Body, bytes]:
         """All bytes and their MD5, when the body is complete. May be called again."""
@@ -134,6 +137,7 @@ class Spool:
         """Release memory and file. Idempotent; runs on the event loop."""
         self._pieces = []
         self.release()
-        file, self._file = self._file, None
+        file = self._file
+        self._file = None
         if file is not None:
             file.close()

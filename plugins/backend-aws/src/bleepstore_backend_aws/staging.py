@@ -169,7 +169,8 @@ class AwsBody(AwsObject):
             setting = f"{self.backend.section_name}.part_mib"
             raise Unsupported(f"{self.blob_name}: needs more than {MAX_PARTS} parts; increase {setting}")
         self._number += 1
-        spool, self._spool = self._spool, Spool(self.backend.budget)
+        spool = self._spool
+        self._spool = Spool(self.backend.budget)
         part = self.backend.calls.run(self.blob_name, self._send, self._number, spool)
         part.add_done_callback(lambda _: spool.close())
         self._sending.add(part)
@@ -222,7 +223,7 @@ class AwsBody(AwsObject):
         return token
 
     def _compare(self, token: str, digest: bytes) -> None:
-        """Read the object, as its ETag is not the MD5 of the body: maybe the service uses other ETags."""
+        """Read back an object whose ETag is not the MD5 of the body, and delete it if the bytes differ."""
         answer = self._upstream.client.get_object(**self._upstream.at(self.blob_name))
         if token_of(answer["ETag"]) != token:
             return  # another write has replaced it

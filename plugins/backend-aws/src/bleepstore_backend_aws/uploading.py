@@ -56,7 +56,8 @@ class Upload:
 
     def _renew(self) -> None:
         now = time.monotonic()
-        if self._upstream.has_bucket_lock or (self._noted and now - self._noted < LEASE_SECONDS / 4):
+        is_recent = self._noted and now - self._noted < LEASE_SECONDS / 4
+        if self._upstream.has_bucket_lock or is_recent:
             return
         text = json.dumps({"key": self._place["Key"], "upload": self._id})
         with unless_locked(self._upstream):
@@ -165,7 +166,8 @@ def complete(
     arguments = {**upload, "MultipartUpload": {"Parts": listed}}
     call = backend.upstream.slow_client.complete_multipart_upload
     honoured = backend.honoured.complete
-    return change(backend.upstream, wanted, call, arguments, honoured=honoured, attempts=1)[0]
+    token, _ = change(backend.upstream, wanted, call, arguments, honoured=honoured, attempts=1)
+    return token
 
 
 def abort(upstream: Upstream, upload: Mapping[str, str]) -> None:

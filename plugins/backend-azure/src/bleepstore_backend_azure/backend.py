@@ -115,19 +115,23 @@ class AzureBackend(AzureContainer):
                 digest.update(piece)
         finally:
             await reader.close()
-        found = await self.calls.run(blob.name, self.look, blob.name)
-        md5 = objects.md5_of(found) if found else None
-        if md5 and md5 != digest.digest() and token_of(found.etag if found else "") == blob.token:
+
+        properties = await self.calls.run(blob.name, self.look, blob.name)
+        if not properties:
+            return
+        md5 = objects.md5_of(properties)
+        is_blob_that_was_read = token_of(properties.etag) == blob.token
+        if md5 and md5 != digest.digest() and is_blob_that_was_read:
             raise Damaged(f"{blob.name}: the bytes do not match Content-MD5")
 
     async def delete(self, name: str, *, token: str | None = None) -> None:
         await self.calls.run(name, self.delete_at, name, token)
 
     async def stat(self, name: str) -> UpstreamObject | None:
-        found = await self.calls.run(name, self.look, name)
-        if found is None or self.is_directory_stub(name, found.size, found.metadata):
+        properties = await self.calls.run(name, self.look, name)
+        if properties is None or self.is_directory_stub(name, properties.size, properties.metadata):
             return None
-        return objects.describe(name, self.key_of(name), found)
+        return objects.describe(name, self.key_of(name), properties)
 
     # --- writes -----------------------------------------------------------------------------------------
 
@@ -156,7 +160,8 @@ class AzureBackend(AzureContainer):
         self, name: str, target: Target
     ) -> tuple[str, UpstreamEncryption | None]:
         """Test a scope with an empty private blob, so that a wrong scope fails before the first part."""
-        handle, scope = await self.begin_upload(name, target), scope_of(target)
+        handle = await self.begin_upload(name, target)
+        scope = scope_of(target)
         if scope is None:
             return handle, target.encryption
         return handle, await self.calls.run(name, self._test_scope, f"{names.STAGING}/{name}", scope)
@@ -214,10 +219,10 @@ class AzureBackend(AzureContainer):
 
     def _pages(self, begins: str, after: str = "") -> Iterator[Iterable[BlobProperties]]:
         more: dict[str, Any] = {"start_from": self.full(after)} if after else {}
-        found = self.container.list_blobs(
+        listing = self.container.list_blobs(
             self.full(begins) or None, include=["metadata", "copy"], results_per_page=PAGE, **more
         )
-        return found.by_page()
+        return listing.by_page()
 
     # --- remains of stopped writes ------------------------------------------------------------------------
 

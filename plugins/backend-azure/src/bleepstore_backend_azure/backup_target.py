@@ -49,7 +49,8 @@ class AzureBackupFile(AzureBody):
         """Send the last block, but do not commit."""
         if not self._ids:
             return super().seal_blocking()
-        if (rest := self.filling.rest()) is not None:
+        rest = self.filling.rest()
+        if rest is not None:
             self._stage_block(rest)
         return fingerprint(self.size, self._md5.digest(), None)
 
@@ -70,10 +71,13 @@ class AzureBackupFile(AzureBody):
         except HttpResponseError as error:
             if kind(error) not in (TokenMismatch, BlobMissing):
                 raise
-            if retried.yes and (token := self._own(expect or "")):
-                return token
+            own_token = self._own(expect or "") if retried.yes else None
+            if own_token:
+                return own_token
+
             existing = self.backend.look(self.blob_name)
-            if expect not in (None, "" if existing is None else token_of(existing.etag)):
+            token = "" if existing is None else token_of(existing.etag)
+            if expect is not None and token != expect:
                 text = f"upstream has changed; expected {expect or 'no blob'}"
                 raise TokenMismatch(f"{self.blob_name}: {text}") from error
             text = f"HTTP {error.status_code}: another write to this name has deleted the blocks"

@@ -65,12 +65,12 @@ class AzureContainer(CloudBucket):
         try:
             client.delete_blob(delete_snapshots=snapshots, **at(token))
         except HttpResponseError as error:
-            found = kind(error)
-            if found is TokenMismatch and self.look(name) is None:
+            fault = kind(error)
+            if fault is TokenMismatch and self.look(name) is None:
                 return  # the precondition also fails if there is no blob
-            if found is TokenMismatch:
+            if fault is TokenMismatch:
                 raise TokenMismatch(f"{name}: upstream has changed; expected {token}") from error
-            if found is not BlobMissing:
+            if fault is not BlobMissing:
                 raise
 
     def look(self, name: str) -> BlobProperties | None:

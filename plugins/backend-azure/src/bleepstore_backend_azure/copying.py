@@ -25,28 +25,30 @@ class AzureCopy(AzureStaged):
 
     def seal_blocking(self) -> str:
         """Check the source, and create the private blob if the headers change."""
-        found = at_token(self._source, self._token)
-        self.size = found.size
-        md5 = md5_of(found)
+        original = at_token(self._source, self._token)
+        self.size = original.size
+        md5 = md5_of(original)
         settings = settings_of(self._target, md5)
+        has_same_headers = headers_of(settings) == headers_of(original.content_settings)
         # If the call has no metadata, the service copies the metadata of the source.
-        self._direct = headers_of(settings) == headers_of(found.content_settings) and (
-            bool(self._metadata) or not found.metadata
-        )
+        must_clear_metadata = not self._metadata and bool(original.metadata)
+        self._direct = has_same_headers and not must_clear_metadata
         if not self._direct:
             self._staged = True
             copy(self._source, self._private, source_token=self._token, metadata=self._metadata or None)
             self._private.set_http_headers(settings)
-            if not self._metadata and found.metadata:
+            if must_clear_metadata:
                 self._private.set_blob_metadata({})
-        return fingerprint(found.size, md5, path_of((self._source if self._direct else self._private).url))
+
+        copied_from = self._source if self._direct else self._private
+        return fingerprint(original.size, md5, path_of(copied_from.url))
 
     def publish_blocking(self, expect: str | None) -> str:
         """Copy the source or the private blob over the object."""
         if self._direct:
             metadata = self._metadata or None
             return copy(self._source, self._to, expect=expect, source_token=self._token, metadata=metadata)
-        at_token(self._source, self._token)
+        at_token(self._source, self._token)  # raises if the source has changed since it was copied
         token = copy(self._private, self._to, expect=expect)
         remove(self._private)
         self._staged = False

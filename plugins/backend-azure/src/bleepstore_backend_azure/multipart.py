@@ -161,9 +161,9 @@ class AzureAssembly(AzureStaged):
     def _look(self, expect: str) -> None:
         """Check the token before the commit deletes the other parts. Raises TokenMismatch."""
         properties = self.backend.look(self.blob_name)
-        found = token_of(properties.etag) if properties is not None else ""
-        if found != expect:
-            text = f"expected {expect or 'no blob'}, found {found or 'none'}"
+        token = token_of(properties.etag) if properties is not None else ""
+        if token != expect:
+            text = f"expected {expect or 'no blob'}, found {token or 'none'}"
             raise TokenMismatch(f"{self.blob_name}: upstream has changed; {text}")
 
     async def settle(self) -> None:

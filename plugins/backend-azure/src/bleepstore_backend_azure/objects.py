@@ -47,8 +47,8 @@ def settings_of(target: Target, md5: bytes | None) -> ContentSettings:
 
 
 def headers_of(settings: ContentSettings) -> dict[str, str]:
-    found = {header: getattr(settings, name) for header, name in _PROPERTIES.items()}
-    return {header: value for header, value in found.items() if value}
+    headers = {header: getattr(settings, name) for header, name in _PROPERTIES.items()}
+    return {header: value for header, value in headers.items() if value}
 
 
 def md5_of(properties: BlobProperties) -> bytes | None:

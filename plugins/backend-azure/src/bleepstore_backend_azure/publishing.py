@@ -53,8 +53,9 @@ def copy(
     except HttpResponseError as error:
         if kind(error) not in (TokenMismatch, BlobMissing):
             raise
-        if retried.yes and (done := _own(source, target, expect, metadata)):
-            return done
+        own_token = _own(source, target, expect, metadata) if retried.yes else None
+        if own_token:
+            return own_token
         # The error may not tell which blob has changed. If it was not the source, it was the target.
         at_token(source, source_token)
         raise TokenMismatch(
@@ -69,13 +70,13 @@ def _own(
     source: BlobClient, target: BlobClient, expect: str | None, metadata: dict[str, str] | None
 ) -> str | None:
     """The token of the target, if an attempt without a response has made this copy."""
-    found = properties_of(target)
-    if found is None:
+    properties = properties_of(target)
+    if properties is None:
         return None
-    token = token_of(found.etag)
-    if token == expect or copied_from(found) != path_of(source.url):
+    token = token_of(properties.etag)
+    if token == expect or copied_from(properties) != path_of(source.url):
         return None
-    return token if metadata is None or found.metadata == metadata else None
+    return token if metadata is None or properties.metadata == metadata else None
 
 
 def properties_of(blob: BlobClient) -> BlobProperties | None:
@@ -104,13 +105,13 @@ def _pending(target: BlobClient, copy_id: str) -> str:
     backoff = Backoff(0.05, 2.0)
     until = time.monotonic() + PENDING_SECONDS
     while time.monotonic() < until:
-        found = target.get_blob_properties()
-        if found.copy.id != copy_id:
+        properties = target.get_blob_properties()
+        if properties.copy.id != copy_id:
             raise TokenMismatch(f"{target.blob_name}: another program replaced the blob during the copy")
-        if found.copy.status == "success":
-            return token_of(found.etag)
-        if found.copy.status != "pending":
-            raise BackendFailed(f"{target.blob_name}: the copy has the status {found.copy.status}")
+        if properties.copy.status == "success":
+            return token_of(properties.etag)
+        if properties.copy.status != "pending":
+            raise BackendFailed(f"{target.blob_name}: the copy has the status {properties.copy.status}")
         time.sleep(backoff.next_delay())
     raise Unavailable(f"{target.blob_name}: the service did not finish the copy in time")
 
@@ -143,9 +144,9 @@ def _commit_nothing(private: BlobClient) -> None:
         private.upload_blob(b"", overwrite=True, metadata=DROPPED)
 
 
-def is_dropped(found: BlobProperties) -> bool:
+def is_dropped(properties: BlobProperties) -> bool:
     """Whether a private blob remains from an interrupted :func:`drop`."""
-    return bool(found.metadata) and found.metadata.items() >= DROPPED.items()
+    return bool(properties.metadata) and properties.metadata.items() >= DROPPED.items()
 
 
 def remove(private: BlobClient) -> None:

@@ -182,8 +182,9 @@ class AzureBody(AzureStaged):
         except HttpResponseError as error:
             if kind(error) not in (TokenMismatch, BlobMissing) or expect is None:
                 raise
-            if retried.yes and (token := self._own(expect)):
-                return token
+            own_token = self._own(expect) if retried.yes else None
+            if own_token:
+                return own_token
             raise TokenMismatch(
                 f"{self.blob_name}: upstream has changed; expected {expect or 'no blob'}"
             ) from error
@@ -192,14 +193,17 @@ class AzureBody(AzureStaged):
 
     def _own(self, expect: str) -> str | None:
         """The token of the object, if an attempt without a response has written it."""
-        found = self.backend.look(self.blob_name)
-        if found is None:
+        existing = self.backend.look(self.blob_name)
+        if existing is None:
             return None
-        token = token_of(found.etag)
-        same = md5_of(found) == self._md5.digest() and found.size == self.size
-        same = same and self._scope in (None, found.encryption_scope)
-        self.reported_encryption = encryption_of(found.encryption_scope)
-        return token if same and token != expect and found.metadata == self._metadata else None
+        token = token_of(existing.etag)
+        self.reported_encryption = encryption_of(existing.encryption_scope)
+
+        has_same_bytes = md5_of(existing) == self._md5.digest() and existing.size == self.size
+        has_same_scope = self._scope in (None, existing.encryption_scope)
+        has_same_metadata = existing.metadata == self._metadata
+        is_wanted = has_same_bytes and has_same_scope and has_same_metadata
+        return token if is_wanted and token != expect else None
 
     def release(self) -> None:
         self.filling.rest()

@@ -88,8 +88,8 @@ class GcpBackend(GcpBucket):
             await self.calls.run(name, self.delete_at, name, token)
 
     async def stat(self, name: str) -> UpstreamObject | None:
-        found = await self.calls.run(name, self.look, name)
-        return objects.describe(name, self.key_of(name), found) if found is not None else None
+        existing = await self.calls.run(name, self.look, name)
+        return objects.describe(name, self.key_of(name), existing) if existing is not None else None
 
     # --- writes -----------------------------------------------------------------------------------------
 
@@ -116,7 +116,8 @@ class GcpBackend(GcpBucket):
         self, name: str, target: Target
     ) -> tuple[str, UpstreamEncryption | None]:
         """Test a KMS key with an empty private object, so that a wrong key fails before the first part."""
-        handle, key = await self.begin_upload(name, target), kms_key_of(target)
+        handle = await self.begin_upload(name, target)
+        key = kms_key_of(target)
         if key is None:
             return handle, target.encryption
         return handle, await self.calls.run(name, self._test_key, f"{names.STAGING}{name}", key)
@@ -152,7 +153,7 @@ class GcpBackend(GcpBucket):
 
     def first_level(self) -> Iterator[Iterable[str]]:
         # The SDK collects the folders of all pages in one set, so yield only the new ones.
-        found = self.bucket.list_blobs(
+        listing = self.bucket.list_blobs(
             prefix=self.prefix or None,
             delimiter="/",
             fields="items(name),prefixes,nextPageToken",
@@ -160,9 +161,9 @@ class GcpBackend(GcpBucket):
             **Attempts(self.section).arguments,
         )
         listed: set[str] = set()
-        for page in found.pages:
-            yield [*sorted(found.prefixes - listed), *(item.name for item in page)]
-            listed |= found.prefixes
+        for page in listing.pages:
+            yield [*sorted(listing.prefixes - listed), *(item.name for item in page)]
+            listed |= listing.prefixes
 
     def list_pages(self, begins: str, after: str) -> Iterator[list[tuple[UpstreamObject | str, int]]]:
         """List objects in the order of the service, which compares UTF-8 bytes."""

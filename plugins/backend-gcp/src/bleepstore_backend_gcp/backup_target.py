@@ -20,7 +20,8 @@ class GcpBackupTarget(GcpBackend):
     async def stage(
         self, name: str, *, size: int | None = None, target: Target | None = None
     ) -> NativeStaged:
-        if target is None or target.encryption is not None or (size is not None and size <= self.buffer):
+        fits_in_buffer = size is not None and size <= self.buffer
+        if target is None or target.encryption is not None or fits_in_buffer:
             return await super().stage(name, size=size, target=target)
         return GcpBackupFile(self, name, target, size, self.name_of(target.bucket, target.key))
 
@@ -41,7 +42,8 @@ class GcpBackupFile(GcpBody):
 
     def seal_blocking(self) -> str:
         """Keep the last buffer."""
-        if (last := self._filling.rest()) is None:
+        last = self._filling.rest()
+        if last is None:
             return super().seal_blocking()
         self._last = last
         return fingerprint(self.size + last.filled, crc_of(last, self._crc))

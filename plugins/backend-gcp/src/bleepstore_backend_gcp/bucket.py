@@ -64,10 +64,11 @@ class GcpBucket(CloudBucket):
         try:
             self.item(name).delete(**at(token), **Attempts(self.section).arguments)
         except ERRORS as error:
-            found = kind(error)
-            if found is TokenMismatch and self.look(name) is not None:
+            fault = kind(error)
+            # A missing object also fails the precondition, but is not an error here.
+            if fault is TokenMismatch and self.look(name) is not None:
                 raise TokenMismatch(f"{name}: upstream has changed; expected {token}") from error
-            if found not in (TokenMismatch, BlobMissing):
+            if fault not in (TokenMismatch, BlobMissing):
                 raise
 
     def remove(self, private: str, generation: int | None = None) -> None:
@@ -110,14 +111,13 @@ class GcpBucket(CloudBucket):
         Raises BlobMissing if the object does not exist. If it has another token, raises BlobMissing too, or
         TokenMismatch if ``missing`` is false.
         """
-        found = self.look(name)
-        if found is None:
+        existing = self.look(name)
+        if existing is None:
             raise BlobMissing(f"{name}: the object does not exist")
-        if token is not None and state_of(found) != token:
-            raise (BlobMissing if missing else TokenMismatch)(
-                f"{name}: upstream has changed; expected {token}, found {state_of(found)}"
-            )
-        return found
+        if token is not None and state_of(existing) != token:
+            fault = BlobMissing if missing else TokenMismatch
+            raise fault(f"{name}: upstream has changed; expected {token}, found {state_of(existing)}")
+        return existing
 
     async def run_for_each(self, private: Iterable[str], work: Callable[[str], T]) -> list[T]:
         """Make a call for each name, several at a time. An error is raised after all calls have ended."""
@@ -135,12 +135,12 @@ class GcpBucket(CloudBucket):
 
     def pages(self, begins: str, after: str = "") -> Iterator[Any]:
         """The pages of a listing of all names that have this beginning."""
-        found = self.bucket.list_blobs(
+        listing = self.bucket.list_blobs(
             prefix=self.full(begins),
             start_offset=self.full(after) if after else None,
             fields=objects.FIELDS,
             page_size=PAGE,
             **Attempts(self.section).arguments,
         )
-        pages: Iterator[Any] = found.pages
+        pages: Iterator[Any] = listing.pages
         return pages

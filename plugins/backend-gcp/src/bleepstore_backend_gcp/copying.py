@@ -18,9 +18,9 @@ class GcpCopy(GcpStaged):
         self._source = source
 
     def seal_blocking(self) -> str:
-        found = self.backend.at_token(self._source.name, self._source.token)
-        self.size = found.size or 0
-        return known_by(found)
+        source = self.backend.at_token(self._source.name, self._source.token)
+        self.size = source.size or 0
+        return known_by(source)
 
     def make(self, publication: Publication) -> Published:
         return publication.rewrite(self.backend.item(self._source.name), self._source.token)

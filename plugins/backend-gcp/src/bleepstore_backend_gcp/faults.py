@@ -106,10 +106,12 @@ def _status(error: Exception) -> int | None:
 
 def reason(error: Exception) -> str:
     """The reason code of the service, or ``""``."""
-    found: Any = getattr(error, "errors", None) or _answer(error).get("errors")
-    for one in found if isinstance(found, list) else ():
-        if isinstance(one, dict) and one.get("reason"):
-            return str(one["reason"])
+    entries: Any = getattr(error, "errors", None) or _answer(error).get("errors")
+    if not isinstance(entries, list):
+        return ""
+    for entry in entries:
+        if isinstance(entry, dict) and entry.get("reason"):
+            return str(entry["reason"])
     return ""
 
 

@@ -84,9 +84,9 @@ class GcpPartCopy(GcpPart):
         self._source = source
 
     def seal_blocking(self) -> str:
-        found = self.backend.at_token(self._source.name, self._source.token)
-        self.size = found.size or 0
-        known = known_by(found)
+        existing = self.backend.at_token(self._source.name, self._source.token)
+        self.size = existing.size or 0
+        known = known_by(existing)
         self._publication(known).rewrite(self.backend.item(self._source.name), self._source.token)
         return known
 
@@ -109,18 +109,22 @@ class GcpAssembly(GcpStaged):
     def seal_blocking(self) -> str:
         """Find the parts and compute the CRC-32C of the object."""
         pages = self.backend.pages(folder(self._upload))
-        there = {self.backend.short(item.name): item for page in pages for item in page}
-        hidden = [part.name for part in self._parts if part.name in there and not there[part.name].crc32c]
+        stored = {self.backend.short(item.name): item for page in pages for item in page}
+
+        # A listing omits the CRC-32C of a part with a KMS key.
+        listed = [part.name for part in self._parts if part.name in stored]
+        without_crc = [name for name in listed if not stored[name].crc32c]
         with ThreadPoolExecutor(AT_ONCE, thread_name_prefix="bleepstore-gcp-parts") as threads:
-            there.update(zip(hidden, threads.map(self.backend.look, hidden), strict=True))
+            looked_up = threads.map(self.backend.look, without_crc)
+            stored.update(zip(without_crc, looked_up, strict=True))
         spans = []
         for part in self._parts:
-            found = there.get(part.name)
-            if found is None or found.size != part.size:
+            existing = stored.get(part.name)
+            if existing is None or existing.size != part.size:
                 raise BlobMissing(f"{part.name}: the part does not exist")
-            spans.append((decoded(found.crc32c), part.size))
+            spans.append((decoded(existing.crc32c), part.size))
             if part.size:
-                self._joined.append(self.backend.item(part.name, found.generation))
+                self._joined.append(self.backend.item(part.name, existing.generation))
         self._crc = combined(spans)
         return fingerprint(self.size, self._crc)
 
@@ -130,7 +134,9 @@ class GcpAssembly(GcpStaged):
             known = await self.run(self.seal_blocking)
             tree = secrets.token_hex(8)
             level = 0
-            while len(self._joined) > (MAX_COMPONENTS if self._kms_key is None else 1):
+            # With a KMS key, the last call is a rewrite, which takes only one source.
+            max_sources = MAX_COMPONENTS if self._kms_key is None else 1
+            while len(self._joined) > max_sources:
                 await self.wait_for(self._join(f"{folder(self._upload)}{tree}-{level}"))
                 level += 1
             self.fingerprint = known
@@ -168,6 +174,7 @@ class GcpAssembly(GcpStaged):
         self._drop_joints()
 
     def _drop_joints(self) -> None:
-        joints, self._joints = self._joints, {}
+        joints = self._joints
+        self._joints = {}
         for name, generation in joints.items():
             self.backend.drop(name, generation)

@@ -76,10 +76,10 @@ def _may_be_decompressed(item: Object) -> bool:
 
 def headers_of(item: Object) -> dict[str, str]:
     """The headers of an object, as the client sent them."""
-    found = {header: getattr(item, name) for header, name in PROPERTIES.items()}
+    headers = {header: getattr(item, name) for header, name in PROPERTIES.items()}
     if item.cache_control and ADDED_DIRECTIVE in (item.metadata or {}):
-        found["cache-control"] = item.cache_control.removesuffix(NO_TRANSFORM).removesuffix(", ")
-    return {header: value for header, value in found.items() if value}
+        headers["cache-control"] = item.cache_control.removesuffix(NO_TRANSFORM).removesuffix(", ")
+    return {header: value for header, value in headers.items() if value}
 
 
 def state_of(item: Object) -> str:

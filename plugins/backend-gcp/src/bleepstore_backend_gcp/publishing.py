@@ -97,18 +97,19 @@ class Publication:
             generation, metageneration = numbers_of(token)
             conditions["if_source_generation_match"] = generation
             conditions["if_source_metageneration_match"] = metageneration
-        going_on: str | None = None
+        continuation: str | None = None
         try:
             while True:
-                going_on, _, _ = self._item.rewrite(
-                    source, token=going_on, **conditions, **attempts.arguments
+                continuation, _, _ = self._item.rewrite(
+                    source, token=continuation, **conditions, **attempts.arguments
                 )
-                if going_on is None:
+                if continuation is None:
                     return self._made()
         except ERRORS as error:
             if kind(error) is not TokenMismatch or token is None:
                 return self._decide(error, attempts)
-            if recognised := self._recognised(attempts):
+            recognised = self._recognised(attempts)
+            if recognised:
                 return recognised
             # The error does not tell which object has changed. If it was not the source, it was the target.
             self._backend.at_token(self._backend.short(source.name), token)
@@ -142,12 +143,20 @@ class Publication:
 
     def _recognised(self, attempts: Attempts) -> Published | None:
         """The object, if an attempt without a response has created it."""
-        found = self._backend.look(self._name) if attempts.retried else None
-        if found is None or state_of(found) == self._expect:
+        if not attempts.retried:
             return None
-        same = self._wanted is None or known_by(found) == self._wanted
-        if self._target is not None:
-            same = same and headers_of(found) == headers_of(self._item)
-            same = same and (found.metadata or {}) == (self._item.metadata or {})
-            same = same and self._item.kms_key_name in (None, encryption_of(found).kms_key)
-        return Published(state_of(found), encryption_of(found), certain=False) if same else None
+        existing = self._backend.look(self._name)
+        if existing is None or state_of(existing) == self._expect:
+            return None
+        if self._wanted is not None and known_by(existing) != self._wanted:
+            return None
+        if self._target is not None and not self._has_wanted_properties(existing):
+            return None
+        return Published(state_of(existing), encryption_of(existing), certain=False)
+
+    def _has_wanted_properties(self, existing: Object) -> bool:
+        if headers_of(existing) != headers_of(self._item):
+            return False
+        if (existing.metadata or {}) != (self._item.metadata or {}):
+            return False
+        return self._item.kms_key_name in (None, encryption_of(existing).kms_key)

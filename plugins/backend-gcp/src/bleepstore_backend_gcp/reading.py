@@ -49,14 +49,14 @@ class GcpReader(RangeReader):
         try:
             return self._range(start, want)
         except ERRORS as error:
-            found = kind(error)
-            if found is BlobMissing and self._begun:
+            fault = kind(error)
+            if fault is BlobMissing and self._begun:
                 raise TokenMismatch(
                     f"{self.blob.name}: another program replaced the object during the read"
                 ) from error
-            if found is Damaged:  # the range does not exist: maybe the object was replaced by a shorter one
+            if fault is Damaged:  # the range does not exist: maybe the object was replaced by a shorter one
                 self._backend.at_token(self.blob.name, self.blob.token, missing=False)
-            if found is TokenMismatch and self._backend.look(self.blob.name) is None:
+            if fault is TokenMismatch and self._backend.look(self.blob.name) is None:
                 raise BlobMissing(self.blob.name) from error  # a missing object also fails the precondition
             raise
 

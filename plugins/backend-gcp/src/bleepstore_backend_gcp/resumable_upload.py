@@ -87,8 +87,8 @@ class Session:
         if answer.status_code in (200, 201):
             self._done = answer.json()
         elif answer.status_code == 308:
-            found = _RANGE.fullmatch(answer.headers.get("range", ""))
-            kept = int(found[1]) + 1 if found else 0
+            received = _RANGE.fullmatch(answer.headers.get("range", ""))
+            kept = int(received[1]) + 1 if received else 0
             if kept < self._kept:
                 raise BackendFailed(f"{self._item.name}: the service has lost part of the upload")
             self._kept = kept

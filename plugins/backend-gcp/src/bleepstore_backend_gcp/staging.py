@@ -43,7 +43,7 @@ class GcpStaged(ThreadedStaged[GcpBucket]):
         """Create the object under its precondition. Runs in a thread."""
 
     def publish_blocking(self, expect: str | None) -> str:
-        """Create the object, and record whether it is certainly of this write."""
+        """Create the object, and record whether this write certainly created it."""
         publication = Publication(self.backend, self.blob_name, self._target, self.fingerprint, expect)
         published = self.make(publication)
         self._certain = published.certain
@@ -51,7 +51,7 @@ class GcpStaged(ThreadedStaged[GcpBucket]):
         return published.token
 
     def remove_blocking(self) -> None:
-        """Delete the published object, if it is certainly of this write."""
+        """Delete the published object, if this write certainly created it."""
         if self._certain:
             super().remove_blocking()
 
@@ -80,7 +80,8 @@ class GcpBody(GcpStaged):
         self._staged = True
         self._crc = crc_of(block, self._crc)
         with block, memoryview(block.data)[: block.filled] as data:
-            start, self.size = self.size, self.size + len(data)
+            start = self.size
+            self.size += len(data)
             self._session.send(data, start, crc=self._crc if last else None)
 
     def seal_blocking(self) -> str:
