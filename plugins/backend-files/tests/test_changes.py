@@ -210,6 +210,7 @@ async def test_read_only_backend_changes_nothing(share, monkeypatch):
 
 async def test_bucket_with_only_empty_folders_and_drafts_is_removed(share):
     share.write(f".bleepstore-tmp/{'b' * 32}/{'c' * 32}")
+    share.write(f"moved-bucket/.bleepstore-tmp/{'d' * 32}")
     (share.bucket / "a/b").mkdir(parents=True)
     await share.backend.delete_bucket("b")
     assert not await share.backend.has_bucket("b")

@@ -126,5 +126,5 @@ def _removal_order(path: Segments) -> tuple[bool, bool, int]:
     Drafts and parts come as late as possible, so that uploads can continue if the removal fails.
     """
     is_bucket = len(path) == 1
-    is_in_drafts = DRAFTS in path
+    is_in_drafts = DRAFTS in path[1:2]  # not those of a moved bucket, which must precede their parent
     return is_bucket, is_in_drafts, -len(path)
