@@ -52,7 +52,7 @@ def excluded_part(backend: WatchedBackend, bucket: str, key: str) -> str:
 class HiddenRows:
     def __init__(self, metadata: MetadataEngine, backend: WatchedBackend) -> None:
         self.buckets: Collection[int] | None = None
-        """The ids of the buckets that may have such rows. ``None``: no scan of this run has finished."""
+        """The ids of the buckets that may have such rows. ``None``: not known yet, so any bucket may."""
         self._metadata = metadata
         self._backend = backend
         self._names: dict[int, str] = {}

@@ -141,8 +141,8 @@ class DiskSet:
                 self.refresh()
                 # A moving file can pass the search. So search again whenever the list has changed, and
                 # once more while a disk is draining.
-                is_first_search = searched_version != version
-                may_have_moved = is_first_search and any(disk.state == "draining" for disk in self.further)
+                is_new_version = searched_version != version
+                may_have_moved = is_new_version and any(disk.state == "draining" for disk in self.further)
                 if version == self.version and not may_have_moved:
                     raise
                 searched_version = version
