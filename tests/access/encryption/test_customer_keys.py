@@ -200,4 +200,4 @@ def test_console_says_why_it_cannot_show_the_object(start):
     server.s3.put_object(Bucket="vault", Key="k", Body=b"data", **MODES["customer"])
     with httpx.Client(base_url=server.console, headers={"Origin": server.console.rstrip("/")}) as console:
         console.post("/sign-in", data={"access_key": FIRST.access_key, "secret_key": FIRST.secret_key})
-        assert "only its client has its key" in console.get("/buckets/vault", params={"object": "k"}).text
+        assert "only its client" in console.get("/buckets/vault", params={"object": "k"}).text

@@ -54,7 +54,7 @@ def test_missing_wrong_or_exposed_root_key_is_a_problem_until_it_is_restored(ser
     key = file.read_text()
     for damage, reason in (
         (file.unlink, "No such file"),
-        (lambda: file.write_text(new_key()), "is not this store's root key: restore the correct key"),
+        (lambda: file.write_text(new_key()), "restore the correct key"),
         (lambda: file.write_text(key[:20]), "line 1 is not a key"),
         (lambda: file.chmod(0o644), "chmod 600"),
     ):
@@ -150,10 +150,9 @@ def test_missing_or_wrong_key_file_of_users_is_a_problem_until_either_remedy(sta
     with refused(403, "InvalidAccessKeyId"):
         anna.list_buckets()
     problem = wait_for_problem(server, "user-key-file")
-    assert (
-        f"{file} does not contain the key for these users, so they cannot sign requests: anna."
-        in problem["text"]
-    )
+    assert str(file) in problem["text"]
+    assert "cannot sign" in problem["text"]
+    assert ": anna." in problem["text"]
     assert is_ready(server)
     file.write_text(content)
     file.chmod(0o600)

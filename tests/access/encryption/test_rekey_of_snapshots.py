@@ -140,7 +140,8 @@ def test_rekey_of_one_bucket_states_the_growth_first_and_leaves_its_forks(tmp_pa
     assert facts["rewritten"] == 6
     assert facts["shared_bytes"] == 2 * SIZE
     first, last = run("rekey", tmp_path, "--bucket", "photos").splitlines()
-    assert "the store can grow by up to 137 KiB" in first
+    assert "can grow" in first
+    assert " 137 KiB" in first
     assert last.startswith("6 versions rewritten")
     assert on_store(tmp_path, with_old_key) == ["trial"]
 

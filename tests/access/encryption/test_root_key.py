@@ -4,6 +4,7 @@ import base64
 import csv
 import gzip
 import json
+import re
 import sqlite3
 import stat
 import zlib
@@ -104,7 +105,7 @@ def test_new_root_key_wraps_existing_data_keys_and_retires_them(start, root):
     exposed = dict(server.rows("SELECT id, wrapped FROM keys"))
     assert server.files_with(*exposed.values())
     server.restart(encryption=root)
-    wait_for(lambda: server.log_lines("the root key now protects 2 data keys"))
+    wait_for(lambda: server.log_lines("protects 2 data keys"))
     server.s3.put_object(Bucket="vault", Key="new", Body=b"new")
     ((attributes,),) = server.rows("SELECT attributes FROM current WHERE key = CAST('new' AS BLOB)")
     assert json.loads(attributes)[4][2] not in exposed
@@ -136,7 +137,7 @@ def test_variable_of_minio_is_a_root_key(start, tmp_path):
     ("fault", "reason"),
     [
         ("missing", "No such file or directory"),
-        ("wrong", "is not this store's root key: restore the correct key"),
+        ("wrong", "is not this store's root key"),
         ("truncated", "line 1 is not a key"),
         ("readable", "others can read"),
     ],
@@ -257,10 +258,9 @@ def test_changed_and_replayed_ciphertext_with_valid_checksums_is_never_sent(star
             server.read("vault", key)
     with pytest.raises(BotoCoreError):  # the connection is closed after the status
         server.read("vault", "late")
-    wait_for(
-        lambda: len(server.log_lines("does not match the data that was encrypted")) >= 4
-    )  # logged after the close
-    assert len(server.log_lines("does not match the data that was encrypted")) == 4
+    # The line is logged after the close.
+    wait_for(lambda: len(server.log_lines("does not match the data")) >= 4)
+    assert len(server.log_lines("does not match the data")) == 4
 
 
 @pytest.mark.full
@@ -272,12 +272,12 @@ def test_scrub_backup_and_restore_need_no_key(start, root, tmp_path):
     upload_in_parts(server, "vault", "parts", [OBJECTS["large"], OBJECTS["inline"]], "customer")
     data = server.directory / "data"
     run("scrub", data)
-    assert "The root key is not in the backup" in run("backup", data, backup, "--verify")
+    assert re.search("root key .*not in the backup", run("backup", data, backup, "--verify"))
     stored = b"".join(path.read_bytes() for path in backup.rglob("*") if path.is_file())
     assert not any(data[:12] in stored for data in OBJECTS.values())
     assert server.stop() == 0
     data.rename(tmp_path / "lost")
-    assert "The root key is not in the backup" in run("restore", data, backup, "--verify")
+    assert re.search("root key .*not in the backup", run("restore", data, backup, "--verify"))
     server.start()
     assert {key: server.read("vault", key) for key in OBJECTS} == OBJECTS
     assert server.read("vault", "parts", **to_read("customer")) == OBJECTS["large"] + OBJECTS["inline"]

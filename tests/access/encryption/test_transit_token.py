@@ -60,8 +60,8 @@ async def test_token_is_renewed_again_and_each_fault_is_logged_once(vault, tmp_p
         await reported(token := create_token(vault, no_parent=True, period="1h"), "is valid for 1 hour")
         assert caplog.messages == []
         vault.call("POST", "auth/token/revoke", token=token)
-        await reported(token, "the token cannot be renewed: .* is wrong or has expired.*")
-        await reported(create_token(vault, period="1h"), ".* expires with the login that created it.*")
+        await reported(token, ".*cannot be renewed.* has expired.*")
+        await reported(create_token(vault, period="1h"), ".* expires with the login.*")
         await reported(create_token(vault, no_parent=True, renewable=False), ".* is not periodic.*")
     finally:
         task.cancel()

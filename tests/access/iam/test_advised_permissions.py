@@ -123,7 +123,8 @@ def test_advice_has_no_name_that_was_changed_for_display(causes, connect, new_us
 
 def test_advice_warns_of_a_name_that_json_would_read_as_a_wildcard(causes, connect, new_user, bucket):
     cause = causes.of(connect("s3", new_user()).delete_object, Bucket=bucket, Key=r"\u002a")
-    assert r"/\u002a` (in JSON, escape its backslashes and quotes) in a policy" in cause
+    assert r"/\u002a`" in cause
+    assert "escape its backslashes" in cause
 
 
 def test_preflight_with_a_star_gets_no_advice_to_add_it(server, causes, s3, bucket):

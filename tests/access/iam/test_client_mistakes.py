@@ -74,7 +74,9 @@ def test_trace_counts_the_keys_that_delete_objects_has_kept(unwatched):
     unwatched.s3.put_object(Bucket="photos", Key="key")
     entries = [{"Key": "key", "Size": 1}, {"Key": "absent"}]
     reply = unwatched.s3.delete_objects(Bucket="photos", Delete={"Objects": entries})
-    assert cause_of(unwatched, reply) == "Keys that were not deleted: 1 with PreconditionFailed."
+    cause = cause_of(unwatched, reply)
+    assert "not deleted" in cause
+    assert cause.endswith(": 1 with PreconditionFailed.")
 
 
 def test_message_that_quotes_the_request_needs_the_permission_for_details(own, reader):

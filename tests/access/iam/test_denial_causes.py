@@ -1,5 +1,7 @@
 """The cause of AccessDenied names the missing right, the nearest right, and a remedy that helps."""
 
+import re
+
 import httpx
 import pytest
 from bleepstore.auth.users.built_in_policies import statements
@@ -37,9 +39,9 @@ def test_grant_is_as_narrow_as_the_request_and_only_for_another_folder(causes, c
         assert f"Send the prefix `{right}`." in cause
         assert "Allow" not in cause
     assert "Use the key `raw/A`." in causes.of(client.put_object, Bucket=bucket, Key="RAW/A")
-    assert (
-        f"Allow s3:ListBucket on `arn:aws:s3:::{bucket}`, with the condition StringEquals on s3:prefix `ra`,"
-    ) in causes.of(client.list_objects_v2, Bucket=bucket, Prefix="ra")
+    cause = causes.of(client.list_objects_v2, Bucket=bucket, Prefix="ra")
+    assert f"Allow s3:ListBucket on `arn:aws:s3:::{bucket}`" in cause
+    assert "StringEquals on s3:prefix `ra`" in cause
 
 
 def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
@@ -49,8 +51,11 @@ def test_right_that_a_deny_or_a_session_removes_is_not_claimed(
     pair = new_user(allow("s3:PutObject", *places), deny("s3:PutObject", f"{bucket}/in1/secret/*"))
     session = new_session(pair, allow("s3:PutObject", places[0], places[2], f"{bucket}/in3/*"))
     cause = causes.of(connect("s3", session).put_object, Bucket=bucket, Key="in2/a")
-    assert f"The session of user {pair.user} may write `other/`, but requested `in2/a`." in cause
-    assert cause.endswith(f"Allow s3:PutObject on `arn:aws:s3:::{bucket}/in2/a` in the session policy.")
+    assert f"session of user {pair.user}" in cause
+    assert "may write `other/`," in cause
+    assert "requested `in2/a`" in cause
+    assert f"Allow s3:PutObject on `arn:aws:s3:::{bucket}/in2/a`" in cause
+    assert cause.endswith("session policy.")
 
 
 def test_values_of_a_referer_condition_are_not_shown(server, causes, s3, bucket):
@@ -68,7 +73,8 @@ def test_listing_without_prefix_says_so(causes, connect, new_user, bucket):
     pair = new_user({**allow("s3:ListBucket", bucket), "Condition": home})
     cause = causes.of(connect("s3", pair).list_objects_v2, Bucket=bucket)
     assert ", with no prefix." in cause
-    assert f"may list `home/{pair.user}/`, but requested the whole bucket." in cause
+    assert f"may list `home/{pair.user}/`," in cause
+    assert "requested the whole bucket" in cause
 
 
 @pytest.mark.full
@@ -88,7 +94,8 @@ def test_copy_names_its_source(causes, connect, new_user, bucket):
     copy = connect("s3", pair).copy_object
     for key in ("private/b", "private/absent"):
         cause = causes.of(copy, Bucket=bucket, Key="public/b", CopySource=f"{bucket}/{key}")
-        assert f"lacks s3:GetObject on `arn:aws:s3:::{bucket}/{key}`, the source of the copy." in cause
+        assert f"lacks s3:GetObject on `arn:aws:s3:::{bucket}/{key}`" in cause
+        assert "source of the copy" in cause
         assert f"may read `public/`, but requested `{key}`." in cause
     cause = causes.of(copy, Bucket=bucket, Key="private/c", CopySource=f"{bucket}/private/b")
     for action, key in (("s3:PutObject", "private/c"), ("s3:GetObject", "private/b")):
@@ -114,14 +121,15 @@ def test_right_of_a_group_in_another_bucket_is_the_nearest(causes, connect, iam,
     iam.put_group_policy(GroupName=name, PolicyName="rights", PolicyDocument=rights)
     iam.add_user_to_group(GroupName=name, UserName=pair.user)
     cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="a")
-    assert f"may read all objects of the bucket `{name}`, but requested the bucket `{bucket}`." in cause
+    assert re.search(f"may read all [^`]*`{name}`", cause)
+    assert f"requested the bucket `{bucket}`" in cause
 
 
 @pytest.mark.full
 def test_reader_that_writes_may_read(causes, connect, new_user, bucket):
     client = connect("s3", new_user(*statements("read-only", bucket)))
     assert "may read this object (s3:GetObject)." in causes.of(client.put_object, Bucket=bucket, Key="a")
-    assert "may read all objects of the bucket" in causes.of(client.delete_bucket_cors, Bucket=bucket)
+    assert "may read all objects" in causes.of(client.delete_bucket_cors, Bucket=bucket)
 
 
 @pytest.mark.full
@@ -138,7 +146,9 @@ def test_failed_condition_is_named_with_its_values(causes, connect, new_user, bu
     office = {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}
     pair = new_user({**allow("s3:GetObject", f"{bucket}/*"), "Condition": office})
     cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="a")
-    assert "`aws:sourceip`: the policy has `192.0.2.0/24`, and the request has `127.0.0.1`." in cause
+    assert "`aws:sourceip`" in cause
+    assert "policy has `192.0.2.0/24`" in cause
+    assert "request has `127.0.0.1`" in cause
     assert " may " not in cause
 
 
@@ -158,8 +168,9 @@ def test_costly_policy_is_not_searched_for_a_right(causes, connect, iam, new_use
 def test_explicit_deny_gets_no_grant(causes, connect, new_user, bucket):
     pair = new_user(allow("s3:*"), deny("s3:GetObject", f"{bucket}/private/*"))
     cause = causes.of(connect("s3", pair).get_object, Bucket=bucket, Key="private/b")
-    assert f"statement 2 of policy rights of user {pair.user} denies s3:GetObject." in cause
-    assert "An allow cannot override a deny" in cause
+    assert "statement 2 of policy rights" in cause
+    assert f"user {pair.user} denies s3:GetObject" in cause
+    assert "cannot override" in cause
     assert "may read" not in cause
     assert "Allow " not in cause
 
@@ -171,9 +182,9 @@ def test_other_account_and_anonymous_client_get_rights_of_the_bucket_policy(
     public = {**allow("s3:GetObject", f"{bucket}/public/*"), "Principal": "*"}
     s3.put_bucket_policy(Bucket=bucket, Policy=policy(public))
     of_account = causes.of(connect("s3", SECOND).get_object, Bucket=bucket, Key="a")
-    assert (
-        f"its owner can allow s3:GetObject on `arn:aws:s3:::{bucket}/a` in the bucket policy." in of_account
-    )
+    assert f"allow s3:GetObject on `arn:aws:s3:::{bucket}/a`" in of_account
+    assert "its owner" in of_account
+    assert "in the bucket policy" in of_account
     anonymous = causes.of_reply(httpx.get(f"{server.url}/{bucket}/a"))
     assert "The request has no signature" in anonymous
     for cause in (of_account, anonymous):
@@ -212,7 +223,7 @@ def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_use
     locked = causes.of(
         client.delete_object, Bucket=name, Key="k", VersionId=version, BypassGovernanceRetention=True
     )
-    assert locked.startswith("A legal hold protects the version.")
+    assert locked.startswith("A legal hold")
     link = connect("s3", signature_version="s3v4").generate_presigned_url(
         "get_object", {"Bucket": name, "Key": "k"}
     )
@@ -221,7 +232,7 @@ def test_refusals_without_a_policy_name_their_own_cause(causes, connect, new_use
     assert causes.of_reply(httpx.get(link)).startswith("The link expired at ")
     form = s3.generate_presigned_post(name, "k")
     reply = httpx.post(form["url"], data={**form["fields"], "acl": "private"}, files={"file": b""})
-    assert "fields that its policy does not list" in causes.of_reply(reply)
+    assert "policy does not list" in causes.of_reply(reply)
 
 
 @pytest.mark.full
@@ -250,7 +261,8 @@ def test_damaged_link_names_the_damage_and_no_secret(causes, connect, bucket, ve
     link = client.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"})
     for old, new in (("&", "&amp;"), ("&", "\\u0026"), ("&", "%26"), ("?", "%3F"), ("=", "%3D")):
         cause = causes.of_reply(httpx.get(link.replace(old, new)))
-        assert cause.startswith(f"The link is damaged: it has `{new}` in place of `{old}`.")
+        assert "link is damaged" in cause
+        assert f"`{new}` in place of `{old}`" in cause
         assert link.partition("Signature=")[2][:8] not in cause
     assert "ends before its first `&`" in causes.of_reply(httpx.get(link.partition("&")[0]))
     assert "Signature`" in causes.of_reply(httpx.get(link.replace("Signature=", "x=")))

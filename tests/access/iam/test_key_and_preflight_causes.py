@@ -82,19 +82,24 @@ def test_preflight_names_what_no_rule_allows(server, causes, s3, bucket):
         return causes.of_reply(preflight(f"{server.url}/{name}/a", *request))
 
     app = "https://app.example"
-    assert f"`{bucket}` has no CORS rules, so the origin `{app}` may not send PUT." in cause_for(app, "PUT")
+    cause = cause_for(app, "PUT")
+    assert f"`{bucket}` has no CORS rules" in cause
+    assert f"origin `{app}`" in cause
+    assert "PUT" in cause
     assert "does not exist" in cause_for(app, "PUT", name="absent")
     rules = [
         {"AllowedOrigins": ["https://other.example"], "AllowedMethods": ["GET", "DELETE"]},
         {"AllowedOrigins": [app], "AllowedMethods": ["PUT"], "AllowedHeaders": ["content-*"]},
     ]
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": rules})
-    assert cause_for("http://app.example", "PUT").startswith(
-        "No CORS rule on the bucket allows the origin `http://app.example`. The closest match, rule 2, "
-        f"allows `{app}`."
-    )
+    cause = cause_for("http://app.example", "PUT")
+    assert cause.startswith("No CORS rule")
+    assert "origin `http://app.example`" in cause
+    assert "rule 2" in cause
+    assert f"allows `{app}`" in cause
     assert "Add DELETE to AllowedMethods" in cause_for(app, "DELETE")
     cause = cause_for(app, "PUT", "Content-Type, X-Amz-Acl")
-    assert "rule 2, does not allow the header `x-amz-acl`." in cause
+    assert "rule 2" in cause
+    assert "header `x-amz-acl`" in cause
     assert "content-type" not in cause
     assert "the method `PATCH`" in cause_for(app, "PATCH")

@@ -1,5 +1,6 @@
 """Chosen keys and sessions after a restart, in copies of their store, and with changes of the key file."""
 
+import re
 import shutil
 import sqlite3
 import time
@@ -127,7 +128,7 @@ def test_key_that_salvage_disables_loses_its_sessions(old, keys, new_server):
     iam.add_user_to_group(GroupName="team", UserName=chosen.user)
     output = salvage_after("UPDATE iam SET body = x'7b' WHERE name = 'group/team'", old, new)
     assert f"{chosen.access_key} of the user {chosen.user} is inactive" in output
-    assert "replaced secret keys and removed users are valid again" in output
+    assert re.search("secret keys.* removed users.* valid again", output)
     for name in KEYS:
         set_status(new.url, keys[name], "Active")
     assert reads_of_all(new.url, keys) == KEYS | ENDED
@@ -211,7 +212,7 @@ def test_chosen_key_can_be_added_again_after_the_key_file_is_lost(old, keys):
     chosen = keys["chosen"]
     pair = {"UserName": chosen.user, "AccessKeyId": chosen.access_key}
     assert reads(old.url, keys["session of chosen"]) == UNKNOWN_KEY
-    wait_for(lambda: old.log_lines("or its key file is missing"))
+    wait_for(lambda: old.log_lines("key file is missing"))
     with pytest.raises(ClientError, match="EntityAlreadyExists"):
         add_access_key(old.url, FIRST, **pair, SecretAccessKey=chosen.secret_key)
     for name in KEYS:

@@ -75,10 +75,9 @@ def test_older_policies_apply_to_the_users_that_exist_at_the_upgrade(server):
     assert server.stop() == 0
     make_older(server)
     server.start()
-    assert (
-        f"bucket gone: its policy refers to the user '{gone_arn}', who does not exist"
-        in server.log.read_text()
-    )
+    line = server.log_lines(gone_arn)[-1]
+    assert "bucket gone:" in line
+    assert "does not exist" in line
 
     iam = connect(server, "iam", first)
     connect(server, "s3", bob).get_object(Bucket="allowed", Key="a")

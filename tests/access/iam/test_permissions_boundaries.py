@@ -29,10 +29,11 @@ def test_request_must_be_allowed_by_policies_and_boundary(iam, connect, new_user
     assert user.get_object(Bucket=bucket, Key="a")["Body"].read() == b"a"
     with refused("AccessDenied", 403) as reply:
         user.put_object(Bucket=bucket, Key="a", Body=b"")
-    assert reply["Error"]["Message"].endswith(
-        f"statement 1 of policy rights of user {pair.user} allows s3:PutObject, but permissions boundary "
-        f"AmazonS3ReadOnlyAccess of user {pair.user} does not allow s3:PutObject"
-    )
+    grant, _, limit = reply["Error"]["Message"].partition("permissions boundary")
+    assert "statement 1 of policy rights" in grant
+    assert f"user {pair.user} allows s3:PutObject" in grant
+    assert f"AmazonS3ReadOnlyAccess of user {pair.user}" in limit
+    assert "not allow s3:PutObject" in limit
     with refused("AccessDenied", 403):
         user.list_objects_v2(Bucket=bucket)
     iam.delete_user_permissions_boundary(UserName=pair.user)

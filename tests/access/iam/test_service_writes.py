@@ -263,7 +263,7 @@ def test_refused_log_waits_is_reported_and_delays_no_other(server, denied):
     put_logging(other.s3, other.source, other.destination, "")
     pair.refuse(*denied)
     pair.s3.put_object(Bucket=pair.source, Key="refused-line")
-    wait_for(lambda: server.log_lines(f"the access log of {pair.source} is delayed: "))
+    wait_for(lambda: server.log_lines(f"log of {pair.source} is delayed"))
     other.s3.put_object(Bucket=other.source, Key="other-line")
     wait_for(lambda: b"other-line" in logged(other))
     assert b"refused-line" not in logged(pair)

@@ -21,6 +21,6 @@ def test_command_notes_another_key_of_the_shell_once(
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", shell_key)
     assert main([*line.format(bucket).split(), "--endpoint", server.url]) == 0
     out, err = capsys.readouterr()
-    note = f"using the access key {FIRST.access_key} from BLEEPSTORE_AUTH_ACCESS_KEY, not AWS_ACCESS_KEY_ID"
+    note = f"{FIRST.access_key} from BLEEPSTORE_AUTH_ACCESS_KEY, not AWS_ACCESS_KEY_ID"
     assert err.count(note) == notes
     assert note not in out

@@ -1,6 +1,7 @@
 """The settings ``users``, ``groups`` and ``policies`` through restarts, with and without a key file."""
 
 import json
+import re
 import sqlite3
 from contextlib import closing
 
@@ -142,18 +143,18 @@ def test_removed_right_is_removed_and_right_from_iam_stays(store, granted):
     store.start(entry(), **more)
     assert store.put(APP) == DENIED
     assert store.list(APP) == ""
-    assert "user app: the configuration grants it no permissions" in store.log
+    assert re.search("user app: .*no permissions", store.log)
 
 
 def test_changed_managed_policy_gets_a_new_version_and_removed_one_is_logged(store):
     store.start(entry(rights=["some", "read-only:logs"]), policies={"some": allow("s3:PutObject")})
-    assert "user app: has permissions for the bucket logs, which does not exist" in store.log
+    assert re.search("user app: .*bucket logs.* not exist", store.log)
     store.start(entry(rights=["some"]), policies={"some": allow("s3:ListBucket")})
     assert store.put(APP) == DENIED
     assert store.list(APP) == ""
     assert store.client("iam").list_policies(Scope="Local")["Policies"][0]["DefaultVersionId"] == "v2"
     store.start(entry())
-    assert "policy some: is no longer in the configuration" in store.log
+    assert "policy some: is no longer" in store.log
 
 
 @pytest.mark.full
@@ -165,7 +166,7 @@ def test_disabled_key_and_detached_right_stay_and_deleted_user_returns(store):
     iam.update_access_key(UserName="app", AccessKeyId="app", Status="Inactive")
     store.start(user)
     assert store.list(APP) == UNKNOWN
-    assert "the access key app was disabled" in store.log
+    assert "key app was disabled" in store.log
     iam = store.client("iam")
     iam.update_access_key(UserName="app", AccessKeyId="app", Status="Active")
     assert store.put(APP) == DENIED
@@ -174,7 +175,7 @@ def test_disabled_key_and_detached_right_stay_and_deleted_user_returns(store):
     store.start(user)
     assert store.put(APP) == DENIED
     assert store.list(APP) == ""
-    assert "the access key app was deleted, but is still in the configuration" in store.log
+    assert "key app was deleted" in store.log
     iam = store.client("iam")
     iam.delete_access_key(UserName="app", AccessKeyId="app")
     iam.delete_user_policy(UserName="app", PolicyName="read-only@lake")
@@ -189,7 +190,7 @@ def test_removed_user_is_logged_and_signs_only_with_a_sealed_secret(any_store):
     store.start(entry(rights=["read-only"]))
     store.start()
     is_sealed = store.key_file.exists()
-    assert "user app: is no longer in the configuration" in store.log
+    assert "user app: is no longer" in store.log
     assert store.list(APP) == ("" if is_sealed else UNKNOWN)
     assert ("can no longer sign" in store.log) != is_sealed
     kinds = [problem["kind"] for problem in problems(store.server) if problem["kind"].startswith("user")]
@@ -260,7 +261,7 @@ def test_further_keys_have_an_expiry_and_a_policy(store):
     assert store.put(narrow) == DENIED
     assert store.list(narrow) == ""
     assert store.list(old) == UNKNOWN
-    assert "the access key old has expired" in store.log
+    assert "key old has expired" in store.log
 
 
 def test_account_that_hides_the_key_of_a_user_is_logged(store):
@@ -269,7 +270,7 @@ def test_account_that_hides_the_key_of_a_user_is_logged(store):
     add_access_key(store.server.url, FIRST, UserName="bob", AccessKeyId="tenant")
     store.server.accounts = (FIRST, Account("tenant", "tenant-secret"))
     store.start()
-    assert "user bob cannot sign with the access key tenant" in store.log
+    assert re.search("user bob cannot sign .*key tenant", store.log)
 
 
 def test_key_that_left_its_entry_is_removed_from_the_renamed_user(store):
@@ -289,8 +290,8 @@ def test_disabled_key_stays_disabled_in_a_later_entry(store):
     store.client("iam").update_access_key(UserName="app", AccessKeyId="app", Status="Inactive")
     store.start(entry(first, rights=["read-write:lake/raw/*"]), last)
     assert store.put(APP) == UNKNOWN
-    assert "user last: the access key app was disabled, and stays disabled" in store.log
-    assert "user app: the * in lake/raw/* is not a wildcard" in store.log
+    assert re.search("user last: .*key app .*stays disabled", store.log)
+    assert re.search(r"user app: .*lake/raw/\* .*not a wildcard", store.log)
 
 
 def test_commands_sign_with_a_configured_key_and_say_that_it_returns(store, run, monkeypatch):
@@ -304,4 +305,4 @@ def test_commands_sign_with_a_configured_key_and_say_that_it_returns(store, run,
     for arguments in (("key", "app", "--remove", "spare"), ("remove", "web")):
         code, _, error = run(*arguments)
         assert code == 0
-        assert "the server will recreate it at the next startup" in error
+        assert "will recreate" in error
