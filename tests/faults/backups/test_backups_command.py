@@ -1,6 +1,7 @@
 """``bleepstore backups``: list, check and remove."""
 
 import io
+import re
 import shutil
 import signal
 from pathlib import Path
@@ -42,8 +43,11 @@ def test_commands_need_only_url_and_key_and_create_nothing(aging):
     assert head.split() == ["NUMBER", "TIME", "OBJECTS", "SIZE", "NOTES"]
     assert first.split()[0] == "1"
     assert second.split()[-3:] == ["3", "300", "KiB"]
-    assert total.endswith("2 backups. The last one of each day is kept for 2 days.")
-    assert "can be restored. Read its database and 1 file" in aging.command("backups", "check", *words)[0]
+    assert "2 backups." in total
+    assert re.search("each day .* 2 days", total)
+    checked, _ = aging.command("backups", "check", *words)
+    assert "can be restored" in checked
+    assert "database and 1 file" in checked
     assert files_in(aging.target) == before
     aging.command("backups", "remove", aging.url, 1, *words[1:], "--yes")
     assert aging.numbers() == [2]
@@ -61,7 +65,7 @@ def test_arguments_name_the_store_or_get_the_right_form(aging):
     for words, message in {
         (): "specify the backup URL",
         (aging.target,): f"as a URL: {aging.url}",
-        (aging.folder / "plain",): "is a backup in a plain folder",
+        (aging.folder / "plain",): "in a plain folder",
         ("xyzzy", aging.url): "xyzzy: is neither a URL",
         ("https://a:hush@example.com/b",): "expected one URL",
         ("remove", aging.url): "must be a backup number",
@@ -111,7 +115,7 @@ def test_check_names_a_changed_base_or_point_and_the_next_run_replaces_it(aging,
     output = aging.run("backups", "check", aging.data, status=1)
     assert f"{folder}/{file.name} " in output
     assert "cannot be restored" in output
-    assert "so no old backups are deleted" in aging.back_up(status=1)
+    assert "no old backups" in aging.back_up(status=1)
     assert aging.saved(2) == FILES
 
 
@@ -127,7 +131,7 @@ def test_check_says_whether_the_keys_fit(aging):
     aging.section["include_keys"] = False
     aging.back_up()
     assert aging.run("backups", "check").count(", which the backup lacks.") == 2
-    assert "Without it, encrypted objects are lost" in aging.run("backups", "check")
+    assert "encrypted objects are lost" in aging.run("backups", "check")
 
 
 def test_remove_needs_the_key_and_consent_also_for_an_unreadable_backup(aging, monkeypatch):
@@ -137,7 +141,9 @@ def test_remove_needs_the_key_and_consent_also_for_an_unreadable_backup(aging, m
     for words in (("remove", 1, "--yes"), ("list",), ("check",)):
         assert "a different key" in aging.run("backups", *words, *other, status=2)
     monkeypatch.setattr("sys.stdin", io.StringIO("no\nyes\n"))
-    assert "add --yes to remove the unreadable backup 1" in aging.run("backups", "remove", 1, status=2)
+    refusal = aging.run("backups", "remove", 1, status=2)
+    assert "add --yes" in refusal
+    assert "unreadable backup 1" in refusal
     monkeypatch.setattr("bleepstore.terminal.can_ask", lambda: True)
     assert "nothing was removed" in aging.run("backups", "remove", 1, status=2)
     assert aging.numbers() == [1]

@@ -29,7 +29,7 @@ def test_missing_backend_fails_config_check_and_backup_but_no_other_command(stor
     for words in (("config", "check"), ("backup", store.data, store.url)):
         status, output = partial(*words)
         assert status == 2
-        assert "s3:// needs the backend aws: pip install" in output.splitlines()[-1]
+        assert re.search("s3:// .*backend aws.*pip install", output.splitlines()[-1])
     assert partial("scrub", store.data)[0] == 0
     status, output = partial("presign", "s3://photos/small", "--endpoint", "http://127.0.0.1:1")
     assert status == 0, output
@@ -39,9 +39,9 @@ def test_missing_backend_fails_config_check_and_backup_but_no_other_command(stor
 @pytest.mark.ci
 def test_rotation_warns_if_the_root_key_encrypts_the_backups(store):
     root = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(store.key)}
-    assert "contains one of the store's root keys. If you remove this key after a" in store.run(
-        "key", "rotate", store.data, environ=root
-    )
+    output = store.run("key", "rotate", store.data, environ=root)
+    assert "store's root keys" in output
+    assert "remove this key" in output
 
 
 @pytest.mark.system

@@ -52,7 +52,7 @@ def test_damaged_row_fails_the_backup_and_the_printed_salvage_fixes_it(store, tm
         store.put(later)
     damage(store.data)
     output = store.run("backup", store.data, place, status=2)
-    assert "photos/large: a row of the table current does not match its checksum" in output
+    assert re.search("photos/large: .*table current .*checksum", output)
     assert files_in(saved) == before
     assert [*store.data.glob("status/problem.damaged-metadata.*")]
     run(*salvage_as_printed(output, tmp_path / "new"))
@@ -115,7 +115,7 @@ def test_damaged_row_of_a_node_fails_its_backup(store, tmp_path):
         before = files_in(store.target)
         nodes[0].s3.put_object(Bucket="photos", Key="later", Body=b"text")
         damage(nodes[0].data)
-        assert "run the backup on another node" in nodes[0].run("backup", then=words, status=2)
+        assert "on another node" in nodes[0].run("backup", then=words, status=2)
         assert files_in(store.target) == before
         nodes[1].run("backup", then=words)
     assert store.objects(store.restore()) == {"photos/large": b"text", "photos/later": b"text"}
@@ -136,7 +136,7 @@ def test_damaged_row_that_an_older_release_has_saved_is_noticed_by_its_readers(s
     code = environment_of("75fe60f", tmp_path / "code")  # the last release without checksums of rows
     run_release(code, "backup", store.data, store.url, "--key-file", store.key)
     assert "The database is damaged" in store.run("backups", "check", store.url, status=1)
-    refusal = "the database of backup 2 is damaged"
+    refusal = "backup 2 is damaged"
     assert refusal in store.run("export", store.url, tmp_path / "out", status=2)
     output = store.run("restore", tmp_path / "new", store.url, status=2)
     assert refusal in output

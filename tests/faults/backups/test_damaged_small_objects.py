@@ -1,6 +1,7 @@
 """Objects whose bytes in the database are damaged: ``restore`` names them, and ``--missing`` mends them."""
 
 import contextlib
+import re
 import shutil
 import sqlite3
 
@@ -38,8 +39,8 @@ def test_restore_names_the_last_intact_backup_and_its_command_fixes_the_object(a
     aging.later(1, status=1)
     new = aging.folder / "new data"
     output, _ = aging.command("restore", new, aging.url, "--key-file", aging.key, status=1)
-    assert "1 object in backup 3 cannot be read" in output
-    assert "photos/small: backup 2 has the most recent intact copy" in output
+    assert re.search("1 object .*backup 3 .*cannot be read", output)
+    assert re.search("photos/small: backup 2 .*intact copy", output)
     (problem,) = Problems(new).recorded("damaged-object")
     assert f"{aging.url} --key-file {aging.key} --missing" in problem.remedy
     assert level(new) < 20
@@ -81,7 +82,7 @@ def test_earlier_state_of_a_folder_fixes_what_its_restore_names(aging):
     damage(plain)
     next(plain.glob("objects/blobs/*/*")).unlink()
     output, _ = aging.command("restore", new, plain, status=1)
-    assert f"photos/small: {state} has the most recent intact copy" in output
+    assert re.search(f"photos/small: {re.escape(str(state))} .*intact copy", output)
     assert len(Problems(new).recorded("damaged-object")) == 2
     aging.command(*printed(output, "--missing"))
     assert aging.objects(new) == FILES

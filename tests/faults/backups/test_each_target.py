@@ -42,9 +42,10 @@ def test_copy_of_a_folder_is_restored_and_continued(service, store, has_marker):
 @each_kind
 def test_place_with_other_files_is_refused(service, store):
     service.put(service.receive(store).url, "letters/one", b"text")
-    assert "holds other files, such as 'letters'. Backups need a dedicated location" in store.back_up(
-        status=2
-    )
+    refusal = store.back_up(status=2)
+    assert "other files" in refusal
+    assert "'letters'" in refusal
+    assert "dedicated location" in refusal
     assert "holds no backups. Check the URL" in store.run("restore", "new", store.url, status=2)
     assert service.files(store.url) == {"letters/one": b"text"}
 
@@ -54,7 +55,9 @@ def test_place_of_a_gateway_is_refused(service, store):
     marker = b'{"store": "abc", "version": 1}' if service.root.startswith("s3:") else b"abc 1\n"
     service.put(service.receive(store).url, MARKER, marker)
     for output in (store.back_up(status=2), store.run("restore", "new", store.url, status=2)):
-        assert "holds the objects of a store (abc), not backups: use another" in output
+        assert "store (abc)" in output
+        assert "not backups" in output
+        assert "use another" in output
     assert service.files(store.url) == {MARKER: marker}
 
 

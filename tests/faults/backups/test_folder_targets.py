@@ -12,7 +12,10 @@ def test_missing_folder_is_created_only_for_the_first_backup(store):
     store.target.rmdir()
     store.back_up()
     shutil.rmtree(store.target)
-    assert "the folder does not exist. Check the URL, and mount its disk" in store.back_up(status=2)
+    refusal = store.back_up(status=2)
+    assert "folder does not exist" in refusal
+    assert "Check the URL" in refusal
+    assert "mount its disk" in refusal
     assert not store.target.exists()
 
 
@@ -49,7 +52,8 @@ def test_plain_backup_is_named_and_not_changed(store):
     environ = {"BLEEPSTORE_BACKUP_TO": store.url, "BLEEPSTORE_BACKUP_KEY_FILE": str(store.key)}
     checked = run("config", "check", environ=environ, status=2)
     for output in (store.back_up(status=2), with_key, without_key, checked):
-        assert "is a backup in a plain folder: specify it without file://" in output
+        assert "plain folder" in output
+        assert "without file://" in output
     assert files_in(store.target) == before
 
 

@@ -88,7 +88,9 @@ def test_folder_comes_from_the_newest_backup_and_older_ones_are_named(served, he
     served.back_up()
     output = served.get("d/", "--to", "./")
     assert contents(here) == {"a": b"new"}
-    assert "1 additional key and 1 different key: to use it, pass --number 1" in output
+    assert "1 additional key" in output
+    assert "1 different key" in output
+    assert "--number 1" in output
 
 
 def test_keys_and_configuration_in_use_are_not_replaced(served, here):

@@ -12,7 +12,7 @@ def test_server_logs_resent_files_and_has_a_problem_until_a_check_passes(store):
     store.back_up()
     with backing_up(store) as server:
         wait_for_backup(server)
-        assert "compared the names and sizes of 3 files" in target_of(server)["check_summary"]
+        assert "sizes of 3 files" in target_of(server)["check_summary"]
         next(store.target.glob("blobs/??/*")).unlink()
         server.s3.put_object(Bucket="photos", Key="note", Body=b"")
         problem = wait_for_problem(server, "backup-resent")

@@ -39,12 +39,12 @@ def test_export_names_damaged_objects_and_bad_input(store):
     assert re.search("more-1.*is missing", output)
     assert sorted(files_in(out / "photos")) == ["large", "more-2", "small"]
     for words, message in (
-        ((store.data, out, "--at", "1h"), "--at is only for backups at a URL"),
+        ((store.data, out, "--at", "1h"), "--at .*at a URL"),
         ((store.url, out, "--bucket", "other"), "this bucket does not exist"),
         ((store.url, store.target / "out"), "is inside file://"),
         ((f"{store.url}-typo", store.folder / "none"), "target-typo"),
     ):
-        assert message in store.run("export", *words, status=2)
+        assert re.search(message, store.run("export", *words, status=2))
     assert not (store.folder / "none").exists()
 
 

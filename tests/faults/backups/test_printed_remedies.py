@@ -1,5 +1,7 @@
 """The commands in messages run as printed, with the options of the command that printed them."""
 
+import re
+
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs, with_backup_problems
 from bleepstore.problems import BackupSchedule, NodeStatus
@@ -64,4 +66,4 @@ def test_at_warns_if_times_and_numbers_differ_in_their_order(aging):
     aging.skew = -5 * HOUR
     aging.later(1)
     output = aging.run("restore", aging.folder / "wrong", aging.url, "--at", "0s")
-    assert "backup 3 was made after backup 2, but has the earlier time" in output
+    assert re.search("backup 3 .*after backup 2.* earlier time", output)

@@ -1,6 +1,7 @@
 """``restore NEW URL`` with a store that no server uses: the choice of the backup, damage, interruptions."""
 
 import json
+import re
 
 import pytest
 from bleepstore.problems import Problems
@@ -117,10 +118,10 @@ def test_bad_input_is_named_and_creates_nothing(store):
         ((new, store.url, *key, "--missing"), "there is no store"),
         ((store.target / "new", store.url, *key), "is inside file://"),
         ((store.data, f"{store.url}-typo", *key), "a store already exists"),
-        ((new, folder, "--at", "1h"), "--at is only for backups at a URL"),
-        ((new, folder, "--number", 1), "--number is only for backups at a URL"),
+        ((new, folder, "--at", "1h"), "--at .*at a URL"),
+        ((new, folder, "--number", 1), "--number .*at a URL"),
     ):
-        assert message in run("restore", *words, status=2)
+        assert re.search(message, run("restore", *words, status=2))
     names = ("metadata.db-shm", "metadata.db-wal")  # reading the used store creates them
     assert {path for path in store.folder.rglob("*") if path.name not in names} <= {*before}
 

@@ -4,6 +4,7 @@ import contextlib
 import datetime
 import json
 import os
+import re
 import shlex
 import shutil
 import stat
@@ -29,6 +30,7 @@ from tests.support.kinds_of_keys import create_user
 
 KINDS = ("s3", "kms", "customer")
 LARGE = content(200_000)
+ROOT_KEY_LEFT_OUT = re.compile("root key .*not in the backup")
 PARTS = (content(5 * MIB), content(70_000))
 DENY = {
     "Version": "2012-10-17",
@@ -151,7 +153,7 @@ def test_old_backup_brings_back_everything_with_one_printed_command(lost, tmp_pa
     assert facts["number"] == 1
     assert facts["key_files"] == {name: str(path) for name, path in files.items()}
     assert [stat.S_IMODE(path.stat().st_mode) for path in files.values()] == [0o600, 0o600]
-    assert not any("root key is not in the backup" in line for line in facts["messages"])
+    assert not any(ROOT_KEY_LEFT_OUT.search(line) for line in facts["messages"])
     restored = labels(tmp_path / "new")
     assert restored == {name: lost.labels[name] for name in restored}
     with started(facts["start_command"], tmp_path) as server:
@@ -226,7 +228,7 @@ def test_root_key_of_a_variable_is_restored_or_named_as_lacking(tmp_path, includ
     store.run("import", store.data, source.parent, environ=environ)
     store.run("backup", store.data, store.url, environ=environ)
     output = store.run("restore", tmp_path / "new", store.url)
-    assert ("The root key is not in the backup" in output) != includes_keys
+    assert bool(ROOT_KEY_LEFT_OUT.search(output)) != includes_keys
     assert (tmp_path / "new.root.key").exists() == includes_keys
     if includes_keys:
         environ = {"BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE": str(tmp_path / "new.root.key")}

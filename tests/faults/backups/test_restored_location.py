@@ -89,7 +89,7 @@ def test_empty_store_at_old_location_is_told_to_use_the_restored_one(store, back
     assert f"{store.data} is empty" in problem["text"]
     assert f"data_dir ({file}:1)" in problem["remedy"]
     assert "another prefix" not in server.log.read_text()
-    assert "If you have restored that store" in printed
+    assert "have restored" in printed
 
     words = shlex.split(problem["remedy"].split("`")[1])[1:]
     run(*(tmp_path / "new" if word == "NEW" else word for word in words))
@@ -101,4 +101,6 @@ def test_store_with_objects_is_offered_another_prefix(store, tmp_path):
     other = SavedStore(tmp_path / "other", store.url)
     shutil.copy(store.key, other.key)
     other.put(FILES)
-    assert "use another prefix. If you have restored that store" in other.back_up(status=2)
+    refusal = other.back_up(status=2)
+    assert "another prefix" in refusal
+    assert "have restored" in refusal

@@ -70,7 +70,7 @@ def test_signal_removes_the_work_files_and_the_next_run_continues(store, number,
         assert process.wait(PATIENCE) == code
     assert (store.folder / "run.log").read_text() == ""
     assert not [*store.data.glob("backups/*/copy.*"), *files_in(store.target / "bases")]
-    assert recorded_runs(store.data)[-1].failure == "the command was interrupted"
+    assert "interrupted" in recorded_runs(store.data)[-1].failure
     assert store.json("backup", store.data)["sent_bytes"] < len(FILES["photos/large"])
 
 

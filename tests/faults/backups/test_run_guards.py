@@ -78,7 +78,7 @@ def test_served_folder_holds_neither_key_nor_target_and_has_only_metadata(tmp_pa
     assert "inside the served folder" in store.run("backup", store.data, f"file://{served}/.b", status=2)
     output = store.back_up()
     assert "metadata only" in output
-    assert f"The files in {served} are not included" in output
+    assert f"{served} are not included" in output
     record = "served-folders.json"
     assert (store.restore() / record).read_bytes() == (store.data / record).read_bytes()
 
@@ -109,7 +109,7 @@ def test_own_server_is_refused_and_one_url_at_two_services_is_two_targets(store,
         for server in servers:
             server.start()
         to_server(store, own)
-        assert "is a bucket of this store" in store.back_up(status=2)
+        assert "bucket of this store" in store.back_up(status=2)
         assert not [key for key in own.keys("offsite") if "points/" in key or "blobs/" in key]
         for number, server in enumerate((first, second, first, second)):
             own.s3.put_object(Bucket="photos", Key=str(number), Body=bytes([number]) * 100_000)

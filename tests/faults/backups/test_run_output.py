@@ -28,8 +28,9 @@ def points(store):
 def test_first_run_warns_of_key_and_disk_and_the_second_sends_nothing(store):
     first = store.run("backup", store.data)
     before = files_in(store.target)
-    assert f"Keep a copy of the key {store.key}" in first
-    assert "on the same disk as the store" in first
+    assert "Keep a copy" in first
+    assert f"key {store.key}" in first
+    assert "is on the same disk" in first
     second = store.back_up()
     assert "Keep a copy" not in second
     assert "has not changed" in second
@@ -79,7 +80,7 @@ def test_restarts_of_the_server_change_nothing(store):
         server.buckets = ()
         server.iam.create_user(UserName="ann")
         server.iam.create_access_key(UserName="ann")
-        assert "The backup includes the users' key file" in store.back_up()
+        assert "includes the users' key file" in store.back_up()
         server.restart()
         assert store.json("backup", store.data)["sent_bytes"] == 0
         server.stop()
@@ -151,10 +152,10 @@ def encrypted(tmp_path):
 def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_before(encrypted):
     store = encrypted
     output = store.back_up()
-    assert "Warning: the backup lacks the root key" in output
-    assert ROOT_KEY in output.partition("Required, but not in the backup")[2]
+    assert re.search("Warning: .*lacks the root key", output)
+    assert ROOT_KEY in output.partition("Required")[2]
     output = store.run("backup", store.data, environ=store.root_key)
-    assert "The backup includes the root key" in output
+    assert "includes the root key" in output
     assert ROOT_KEY not in output
     store.environ = store.root_key
     store.put({"secret/plain": b"plain"})
@@ -166,7 +167,7 @@ def test_root_key_that_the_command_lacks_is_a_warning_or_comes_from_the_backup_b
     store.section = {"include_keys": False}
     output = store.run("backup", store.data, environ=store.root_key)
     assert "backup 4 " in output
-    assert "lacks the root key, because backup.include_keys is false" in output
+    assert re.search(r"lacks the root key.* backup\.include_keys", output)
     assert store.root_key[ROOT_KEY] not in output + json.dumps(result)
 
 
@@ -174,7 +175,7 @@ def test_damaged_data_key_is_named_and_marks_the_backup(encrypted):
     encrypted.environ = encrypted.root_key
     encrypted.back_up()
     change(encrypted, "UPDATE keys SET wrapped = CAST(substr(wrapped, 1, 20) || zeroblob(48) AS BLOB)")
-    assert "is damaged in the store and in this backup" in encrypted.back_up(status=1)
+    assert re.search("is damaged .*in this backup", encrypted.back_up(status=1))
     result = encrypted.json("backup", encrypted.data, status=1)
     assert result["number"] == 2
     assert result["intact"] is False

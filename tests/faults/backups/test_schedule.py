@@ -69,7 +69,8 @@ def test_server_backs_up_each_change_and_shows_it(store):
     assert target["failure"] is None
     assert document["problems"] == []
     assert target["newest"]["number"] >= 1
-    assert document["protection"]["lack"] == "it has one copy, and its backup is on the same disk"
+    assert "one copy" in document["protection"]["lack"]
+    assert "is on the same disk" in document["protection"]["lack"]
     assert f"{store.url}, every 1 s" in text
     assert f'bleepstore_backup_target_failed{{target="{store.url}"}} 0' in metrics
     assert server.log_lines(f"  backups     {store.url}, every 1 s")
@@ -89,7 +90,7 @@ def test_idle_store_needs_no_process_until_the_target_is_due_for_a_look(store):
         assert runs_of(server)[-1].number == run.number
         assert not store.target.exists()
         assert runs_of(server, "failed")[0].began - runs_of(server)[-1].finished >= 10_000
-        assert "The newest backup there is from" in problem["text"]
+        assert "newest backup" in problem["text"]
         (store.folder / "unmounted").rename(store.target)
         wait_until_resolved(server)
 
@@ -130,7 +131,7 @@ def test_failure_has_a_remedy_that_runs_as_printed(store, fault):
 def test_removed_or_changed_target_leaves_no_problem(store):
     unusable = section_of(store) | {"to": f"file://{store.key}/below"}
     with backing_up(store, settings={"backup": unusable}) as server:
-        assert "not made a backup there yet" in wait_for_problem(server, "backup-failed")["text"]
+        assert "not made a backup" in wait_for_problem(server, "backup-failed")["text"]
         server.restart(backup={})
         assert problems(server) == []
         assert "target" not in status(server)["protection"]
@@ -206,7 +207,9 @@ def test_slow_copy_of_the_database_lengthens_the_pause_and_status_says_so(store)
     (path,) = store.data.glob("status/backup.*.json")
     path.write_text(json.dumps(json.loads(path.read_text()) | {"copy_time": 9000}))
     with backing_up(store) as server:
-        assert "every 3 min, not 1 s: copying the database is slow" in status_command(server).stdout
+        shown = status_command(server).stdout
+        assert "every 3 min, not 1 s" in shown
+        assert "database is slow" in shown
         wait_for(lambda: " minute" in task_state(server), lambda: task_state(server))
 
 

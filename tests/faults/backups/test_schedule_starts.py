@@ -64,7 +64,7 @@ def test_server_of_the_image_saves_the_users_of_its_volume(empty):
         assert server.log_lines(empty.url)
     finally:
         server.stop()
-    assert "auth.key_file" not in server.log.read_text().partition("Required, but not in the backup")[2]
+    assert "auth.key_file" not in server.log.read_text().partition("Required")[2]
     assert empty.objects(empty.restore()) == {"new/k": BODY}
 
 

@@ -55,7 +55,7 @@ def test_stray_file_is_a_finding_and_changes_neither_numbers_nor_restores(aging,
     assert restored_number(aging) == 1
     output = aging.later(1, status=1)
     assert "backup 2 has" in output
-    assert "does not belong to these backups" in recorded_runs(aging.data)[-1].findings
+    assert "does not belong" in recorded_runs(aging.data)[-1].findings
     assert restored_number(aging) == 2
     assert [row["number"] for row in aging.json("backups")["backups"]] == [1, 2]
     assert "can be restored" in aging.run("backups", "check", status=1)

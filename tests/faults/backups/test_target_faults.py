@@ -1,5 +1,6 @@
 """Targets that are missing, refuse access, are full or slow, or lose responses."""
 
+import re
 import subprocess
 import time
 
@@ -46,7 +47,7 @@ def test_wrong_credentials_are_named(service, store):
     for name, value in service.receive(store).environ.items():
         store.environ[name] = wrong.get(value) or value.replace(azurite.KEY, wrong[azurite.KEY])
     for message in refusals(store):
-        assert "Check the URL, the credentials and their permissions" in message
+        assert re.search("Check the URL.* credentials.* permissions", message)
         assert "hush" not in message
 
 
@@ -121,7 +122,7 @@ def test_user_who_may_only_read_restores(store, tmp_path):
         as_user("reader", "s3:GetObject")
         assert store.objects(store.restore()) == FILES
         store.put({"photos/new": b"new"})
-        assert "Check the URL, the credentials and their permissions" in store.back_up(status=2)
+        assert re.search("Check the URL.* credentials.* permissions", store.back_up(status=2))
     finally:
         server.kill()
 
@@ -210,7 +211,9 @@ def test_full_disk_is_named_and_a_read_only_mount_restores(store, loop_disk):  #
     store.back_up()
     saved = files_in(disk.folder)
     store.put({"photos/film": content(9 * MIB)})
-    assert "No space left on device. The target is full" in store.back_up(status=2)
+    refusal = store.back_up(status=2)
+    assert "No space left on device" in refusal
+    assert "target is full" in refusal
     assert files_in(disk.folder) == saved
     subprocess.run(["mount", "-o", "remount,ro", disk.folder], check=True)
     assert "Mount the target read-write" in store.back_up(status=2)

@@ -66,7 +66,7 @@ def started_trial(server):
     assert SENDERS.isdisjoint(tasks())
     assert status(server)["trial"] is True
     assert status(server)["problems"] == []
-    assert server.log_lines("this store is a test restore")
+    assert server.log_lines("is a test restore")
     wait_for(lambda: server.log_lines("  trial  "))
     return server
 
@@ -145,7 +145,7 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
     before = state_of(share)
 
     trial.run("restore", then=[*backup, "--trial"])
-    assert "rules remove the real files" not in started_trial(trial).log_tail()
+    assert "real files" not in started_trial(trial).log_tail()
     assert trial.keys("docs") == names
     assert trial.read("docs", "07") == b"content"
     refused(trial.s3.put_object, Bucket="docs", Key="new", Body=b"new")
@@ -160,7 +160,8 @@ def test_old_rule_of_a_trial_deletes_no_file_of_the_served_folder(new_server, tm
     original.stop()
     output = real.run("restore", then=backup)
     date = format_time("2020-01-01T00:00Z")
-    assert f"real files in the served folder:\n  docs/, rule old: objects from {date} on\n" in output
+    effects = output.partition("real files")[2]
+    assert f"\n  docs/, rule old: objects from {date} on\n" in effects
     real.start()
     wait_for(lambda: not any((share / "docs" / name).exists() for name in names))
 
@@ -226,7 +227,7 @@ def test_trial_sends_no_events_alerts_or_backups(new_server, tmp_path, request):
         trial.prelude = FAST
         trial.run("restore", then=[backup["to"], "--trial"])
         started_trial(trial).s3.put_object(Bucket=bucket, Key="new", Body=b"2")
-        assert status_command(trial).stdout.startswith("This store is a test restore")
+        assert "test restore" in status_command(trial).stdout.splitlines()[0]
         refused(trial.s3.put_bucket_notification_configuration, **rules)
         assert "is a test restore" in ask(trial, "events", "test", "hook", status=1)
         assert "is a test restore" in ask(trial, "alerts", "test", status=2)

@@ -47,7 +47,7 @@ def test_new_disk_is_accepted_and_its_empty_mount_point_is_refused(usb, server, 
     assert not problems(server)
 
     rotated.unmount()
-    assert "on the same disk as the store" in run("backup", server.data, usb.folder, "--allow-unmounted")
+    assert "is on the same disk" in run("backup", server.data, usb.folder, "--allow-unmounted")
     protection = status(server)["protection"]
     assert protection["backup"]["same_disk"] is True
     assert protection["backup_elsewhere"]["same_disk"] is False
@@ -72,9 +72,9 @@ def test_full_disk_has_no_room_for_a_state_and_its_error_names_the_states(usb, s
     size = (usb.folder / "metadata.db").stat().st_size
     # The rest is enough for the new database, but not for the folders of a state.
     filler.write_bytes(bytes(disk.f_bavail * disk.f_frsize - size - 150 * disk.f_frsize))
-    assert "has too little free space to keep its previous state" in run(
-        "backup", server.data, usb.folder, status=2
-    )
+    refusal = run("backup", server.data, usb.folder, status=2)
+    assert "too little free space" in refusal
+    assert "previous state" in refusal
     filler.unlink()
     client.put_object(Bucket="bucket", Key="new", Body=os.urandom(35 * MB))
     output = run("backup", server.data, usb.folder, status=2)

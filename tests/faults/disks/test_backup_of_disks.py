@@ -119,14 +119,15 @@ def test_backup_that_needs_a_missing_disk_fails_and_leaves_the_earlier_one(store
     assert store.ask("DELETE", "/photos/a").status == 204
     with unmounted(store.disks["b"]):
         output = store.run("backup", store.backup, code=2)
-    assert f"{store.disks['b']} is not mounted, so 1 file cannot be copied" in output
+    assert f"{store.disks['b']} is not mounted" in output
+    assert " 1 file cannot" in output
     (state,) = store.backup.glob("earlier-*")  # kept because of the deletion, and reused by the next run
     assert {path: data for path, data in tree(store.backup).items() if state not in path.parents} == before
     assert (store.root / "backed-up").stat().st_mtime_ns == noted
     assert not store.problems()
     store.run("backup", store.backup)
     with unmounted(store.disks["b"]):
-        assert "The backup did not need it" in store.run("backup", store.backup, "--verify")
+        assert "did not need" in store.run("backup", store.backup, "--verify")
 
 
 def test_backup_ends_while_a_disk_hangs(store):

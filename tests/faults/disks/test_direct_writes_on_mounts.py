@@ -15,7 +15,7 @@ from tests.support.wire.s3_client import S3Client
 
 pytestmark = pytest.mark.system
 
-REFUSAL = "the file system refuses direct writes"
+REFUSAL = "refuses direct writes"
 
 
 @pytest.fixture

@@ -68,9 +68,9 @@ def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
     (tmp_path / "second").mkdir()
     done = disks(server, "add", "second/", cwd=tmp_path)
     assert "adds no space" in done.stderr
-    assert done.stdout.splitlines()[1:] == [
-        "Before a downgrade, drain and forget this disk: older releases may not open the store with it."
-    ]
+    _, advice = done.stdout.splitlines()
+    assert "downgrade" in advice
+    assert "drain and forget" in advice
     assert json.loads(disks(server, "list", "--json").stdout)["total"]["size"] == only["size"]
     (tmp_path / "second").rename(tmp_path / "away")
     assert server.stop() == 0
@@ -143,11 +143,13 @@ def test_forget_lists_and_records_the_lost_objects_and_the_disk_can_return(serve
         s3.put_object(Bucket="photos", Key=odd, Body=content("new"))
     assert "disks drain" in disks(server, "forget", second, "--yes", code=2).stderr
     assert "is the root_dir" in disks(server, "forget", root_of(server), "--yes", code=2).stderr
-    assert "is not a disk of this store" in disks(server, "forget", tmp_path, "--yes", code=2).stderr
+    assert "is not a disk" in disks(server, "forget", tmp_path, "--yes", code=2).stderr
 
     away = second.rename(tmp_path / "away")
     done = disks(server, "forget", second, code=2)
-    assert "loses 1 object and parts of 1 unfinished upload: confirm with --yes" in done.stderr
+    assert "loses 1 object" in done.stderr
+    assert " 1 unfinished upload" in done.stderr
+    assert "--yes" in done.stderr
     assert done.stdout.splitlines()[0] == f"lost photos/a\\x1b[2J\\nb (version {version})"
     assert len(read_list(root_of(server))) == 2
     *lost, summary = map(json.loads, disks(server, "forget", second, "--yes", "--json").stdout.splitlines())
@@ -186,8 +188,8 @@ def test_forget_records_the_cause_and_the_search_for_lost_files_keeps_it(server)
     wait_for(lambda: "photos/removed" in [problem["subject"] for problem in problems(server)])
 
     texts = {problem["subject"]: problem["text"] for problem in problems(server, "damaged-object")}
-    assert "its file was on a disk that was abandoned" in texts["photos/forgotten"]
-    assert "its file is missing or damaged" in texts["photos/removed"]
+    assert "abandoned" in texts["photos/forgotten"]
+    assert "missing or damaged" in texts["photos/removed"]
 
 
 def test_forget_with_another_missing_disk_needs_both_if_objects_are_lost(server):

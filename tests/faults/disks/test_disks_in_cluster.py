@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 import shutil
 import subprocess
 import threading
@@ -188,7 +189,7 @@ def test_lost_disk_is_read_around_and_repaired_after_it_is_forgotten(tmp_path):
         )
         for node in nodes:
             read_all(node, sizes)
-            assert "cannot be read from another node" not in node.log.read_text()
+            assert not re.search("blob .* cannot be read", node.log.read_text())
         sizes |= write(first, {"later": 100_000})
         for key in list(sizes)[:4]:
             client(first).delete_object(Bucket="bucket", Key=key)

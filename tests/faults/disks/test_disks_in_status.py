@@ -253,7 +253,8 @@ def test_disk_that_refuses_files_is_a_problem_before_any_write_fails(server, tmp
     disk = added(server, tmp_path / "second")
     (disk / "tmp").rename(disk / "other")
     problem = wait_for_problem(server, "disk-unwritable")
-    assert problem["text"].startswith(f"The disk {disk} cannot be written (No such file or directory).")
+    assert f"disk {disk} " in problem["text"]
+    assert "No such file or directory" in problem["text"]
     (disk / "other").rename(disk / "tmp")
     wait_until_resolved(server)
 

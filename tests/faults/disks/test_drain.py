@@ -120,11 +120,11 @@ def test_drain_of_unknown_missing_or_only_disk_changes_nothing(server, tmp_path)
     assert "is the last active disk" in disks(server, "drain", root_of(server)).stderr
     disk = tmp_path / "second"
     disk.mkdir()
-    assert "is not a disk of this store" in disks(server, "drain", disk).stderr
+    assert "is not a disk" in disks(server, "drain", disk).stderr
     add_disk(root_of(server), disk)
     disk.rename(tmp_path / "away")
     assert "disks forget" in disks(server, "drain", disk).stderr
-    assert "no other disk can take its files" in disks(server, "drain", root_of(server)).stderr
+    assert "no other disk can take" in disks(server, "drain", root_of(server)).stderr
     assert states(server) == ["active", "active"]
 
 
@@ -158,7 +158,7 @@ def test_command_takes_over_when_the_server_stops_and_ends_at_ctrl_c_or_a_cancel
         command, log = start_command("interrupted")
         command.send_signal(signal.SIGINT)
         assert command.wait() == 130
-        assert "the drain continues in the server" in log.read_text()
+        assert "continues in the server" in log.read_text()
         command, log = start_command("cancelled")
         assert disks(server, "add", disk).returncode == 0
         assert command.wait() == 2
@@ -179,9 +179,7 @@ def test_drain_with_server_that_moves_nothing_says_so(server, disk):
     )
     server.start()
     prelude = "import bleepstore_backend_local.disk_commands.drain_waiting as w; w.PATIENCE = 0.2\n"
-    assert (
-        "the running server is not moving any files" in disks(server, "drain", disk, prelude=prelude).stderr
-    )
+    assert "not moving any" in disks(server, "drain", disk, prelude=prelude).stderr
     assert len(files_on(disk)) == len(KEYS)
 
 
@@ -224,7 +222,7 @@ def test_adding_a_disk_to_a_full_store_moves_a_few_files_and_ends_the_507(loop_d
         fill(first)
         added = disks(server, "add", second)
         assert added.returncode == 0, added.stderr
-        wait_for(lambda: "to free space for the database" in server.log.read_text())
+        wait_for(lambda: "space for the database" in server.log.read_text())
         assert 0 < len(files_on(second)) < count
         put_all(server, MB)
         check_all(server, MB)

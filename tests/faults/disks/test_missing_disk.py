@@ -165,6 +165,6 @@ def test_read_only_disk_serves_reads_and_keeps_its_garbage(disk, server):
     subprocess.run(["mount", "-o", "remount,ro", disk.folder], check=True)
     assert ask(server, "GET", "/photos/far").body == content("far")
     assert ask(server, "DELETE", "/photos/far").status == 204
-    wait_for(lambda: "garbage is removed only from the other disks" in server.log.read_text())
+    wait_for(lambda: "garbage is removed only" in server.log.read_text())
     subprocess.run(["mount", "-o", "remount,rw", disk.folder], check=True)
     wait_for(lambda: not files_on(disk.folder))

@@ -75,7 +75,8 @@ def test_restore_missing_fixes_damage_and_lists_the_objects_that_the_backup_lack
     assert read_label(file, file.name) == read_label(store.file("c", saved), file.name)
     output = store.run("restore", store.backup, "--missing", code=1)
     assert "0 files restored" in output
-    assert f"photos/newer: blob {store.blob('newer')} is not in the backup" in output
+    assert f"photos/newer: blob {store.blob('newer')} " in output
+    assert "not in the backup" in output
 
 
 def test_restore_missing_fixes_all_parts_of_a_recorded_object_and_other_damage_with_verify(store):

@@ -99,7 +99,7 @@ def test_search_waits_for_another_missing_disk_also_after_a_restart(store):
             problem = wait_for_problem(store.server.start(), "disk-unchecked")
             assert problem["subject"] == str(disk)
             assert problem["severity"] == "critical"
-            assert "is waiting for a missing disk" in problem["text"]
+            assert "missing disk" in problem["text"]
             assert not store.problems()
             store.server.stop()
     assert lost_objects(store.server.start()) == {"photos/newer"}

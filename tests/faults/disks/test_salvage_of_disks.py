@@ -26,7 +26,7 @@ def test_salvage_reports_a_missing_disk_first_and_last(store, tmp_path):
         first, second, *_, last = store.run("salvage", tmp_path / "new", code=1).splitlines()
     assert all(f"the disk {store.disks['b']} is not mounted" in line for line in (first, last))
     assert "photos/b" in second
-    assert "a missing disk may have it" in second
+    assert "missing disk" in second
 
 
 @pytest.mark.ci

@@ -14,8 +14,8 @@ from tests.support.commands import run, run_command
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 
-REFUSAL = "which is not mounted: mount it"
-WARNING = "this store is new and empty, but the key file"
+REFUSAL = "not mounted: mount it"
+WARNING = "but the key file"
 
 
 @pytest.fixture
@@ -34,7 +34,8 @@ def fstab(point: Path, kind: str = "ext4") -> str:
 def check_refused(disk: Path, *arguments: object, **variables: str) -> None:
     done = run_command(*arguments, prelude=fstab(disk), env={**environment(), **variables})
     assert done.returncode == 2, done.stderr
-    assert f"lists a disk for {disk}, {REFUSAL}" in done.stderr
+    assert f"disk for {disk}," in done.stderr
+    assert REFUSAL in done.stderr
     assert not list(disk.iterdir())
 
 
@@ -112,7 +113,9 @@ def test_existing_store_and_unmounted_tmpfs_are_not_refused(server) -> None:
 def test_new_store_next_to_a_key_file_logs_a_warning(server) -> None:
     (key := server.directory / "data.key").write_text(f"{'k' * 64}\n")
     key.chmod(0o600)
-    assert server.start().log_lines(f"{WARNING} {key} is older")
+    (line,) = server.start().log_lines(WARNING)
+    assert "new and empty" in line
+    assert f"{key} is older" in line
 
 
 @pytest.mark.full

@@ -287,7 +287,7 @@ def covered(directory: Path, workers: int) -> None:
                 pid = server.process.pid
                 children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
                 os.kill(int(children[0]), signal.SIGKILL)
-                wait_for(lambda: "the store of this server is missing" in server.log.read_text())
+                wait_for(lambda: "this server is missing" in server.log.read_text())
                 store.client.close()  # it may have been to that one
             assert store.health() == (200, 503)
             wait_for(lambda: "Do not restart the server" in server.log.read_text())

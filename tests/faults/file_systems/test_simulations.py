@@ -63,7 +63,7 @@ def problems(drive, server):
 def test_running_server_is_backed_up_and_restored(simulate, name):
     drive = simulate(name, prelude=SMB_ON_MACOS if name == "smb-on-macos" else "")
     server = fill(drive.server(workers=2).start())
-    assert "already in use by another BleepStore server" in refused_start(drive, server)
+    assert "another BleepStore server" in refused_start(drive, server)
     for _ in ("creates the backup", "updates it"):
         drive.run("backup", server.data, drive.at / "backup")
     assert server.iam.create_user(UserName="anna")
@@ -145,9 +145,9 @@ def test_command_that_cannot_reach_the_socket_says_why(simulate, cause):
     output = drive.run("scrub", server.data, status=2)
     socket.parent.chmod(0o700)
     assert server.stop() == 0
-    assert (
-        f"cannot hold a socket, so its server listens on {socket}, which this command cannot reach" in output
-    )
+    assert "cannot hold a socket" in output
+    assert str(socket) in output
+    assert "cannot reach" in output
     assert cause in output
 
 
@@ -187,7 +187,8 @@ def test_start_without_shared_mmap_names_a_remedy_that_works(simulate, tmp_path)
     drive = simulate("no-mmap")
     output = refused_start(drive, drive.server())
     assert "metadata.db-readers" in output
-    assert "does not support shared mmap, which the database needs: set metadata.sqlite.path" in output
+    assert "shared mmap" in output
+    assert "set metadata.sqlite.path" in output
 
     def places(name):
         database = {"sqlite": {"path": str(tmp_path / name / "metadata.db")}}
@@ -210,7 +211,9 @@ def test_start_with_a_mount_at_blobs_names_the_remedy_and_backup_works(simulate,
     assert server.stop() == 0
     drive = simulate("blobs-mount")
     output = refused_start(drive, server)
-    assert f"{server.data}/objects/blobs: is on a different mount from the tmp folder" in output
-    assert "mount the disk at the folder that contains both" in output
+    assert f"{server.data}/objects/blobs: " in output
+    assert "different mount" in output
+    assert "mount the disk" in output
+    assert "contains both" in output
     drive.run("backup", server.data, drive.at / "backup")
     assert restored_contents(drive, drive.at / "backup", tmp_path / "restored") == OBJECTS

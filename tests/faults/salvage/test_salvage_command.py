@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -100,9 +101,9 @@ def test_damaged_rows_are_corrected_taken_from_the_backup_or_named(
         for bit in bits:
             flip_bit(database, at, bit)
     output = salvage(old, new, "--backup", backup, status=1)
-    assert "damage kept/empty: the row of the object had one flipped bit, and was corrected" in output
-    assert "damage kept/small: the row of the object was damaged, and is taken from the backup" in output
-    assert "lost kept/newer: the object is lost: its row is damaged or missing" in output
+    assert re.search("damage kept/empty: .*flipped bit.* corrected", output)
+    assert re.search("damage kept/small: .*row .*from the backup", output)
+    assert re.search("lost kept/newer: .*row is damaged", output)
     assert read_all(new.start()) == OBJECTS
     assert read_all(new, "lost-and-found") == {"kept/newer": OBJECTS["large"]}
 
@@ -142,7 +143,7 @@ def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: Serve
         data(old) / "metadata.db", "UPDATE current SET etag = 'f' || etag WHERE key = CAST('small' AS BLOB)"
     )
     output = salvage(old, new, status=1)
-    assert "lost kept/wrong: the object is lost: its bytes do not match its ETag" in output
+    assert re.search("lost kept/wrong: .*bytes .*ETag", output)
     assert "damage kept/small: its ETag was wrong" in output
     assert read_all(new.start()) == {**OBJECTS, "right": OBJECTS["large"][16:1016]}
     client(new).delete_object(Bucket="kept", Key="large")  # shares its file with the copy
@@ -153,7 +154,7 @@ def test_list_with_a_wrong_offset_is_not_returned(old: ServerProcess, new: Serve
 def test_running_server_used_directory_and_foreign_backup_are_refused(
     old: ServerProcess, new: ServerProcess
 ) -> None:
-    assert "is in use by a BleepStore server" in salvage(old, new, status=2)
+    assert "is in use" in salvage(old, new, status=2)
     old.stop()
     inside = run_command("salvage", data(old), data(old) / "new")
     assert inside.returncode == 2

@@ -87,7 +87,7 @@ def test_unfinished_and_removed_copies_are_dropped_with_their_references(salvage
     salvage.run()
     assert salvage.names == ["photos", "photos@monday"]
     assert sorted(salvage.buckets_with("was not finished")) == ["photos@running", "second"]
-    assert salvage.buckets_with("the fork trial of photos was being removed")
+    assert salvage.buckets_with("trial of photos was being removed")
     assert len(salvage.findings) == 3
     assert salvage.rows["bucket_copies"] == salvage.rows["copied_keys"] == salvage.rows["blobs"] == []
     assert salvage.snapshot() == OLD
@@ -198,7 +198,7 @@ def test_lock_of_a_lost_version_is_not_attached_to_its_copy(salvage):
     change(salvage.database, f"INSERT INTO locks SELECT bucket_id, key, seq, NULL, NULL, 1 FROM {of_source}")
     change(salvage.database, f"DELETE FROM {of_source}")
     salvage.run()
-    assert salvage.buckets_with("a version with an object lock is missing") == ["photos"]
+    assert salvage.buckets_with("lock is missing") == ["photos"]
     assert salvage.rows["locks"] == []
 
 

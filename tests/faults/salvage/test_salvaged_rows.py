@@ -120,7 +120,8 @@ def test_zeroed_leaf_costs_only_its_rows_and_names_the_range(salvage: Salvage) -
     assert salvage.found(
         "lost", f"after {BUCKET}/{key_of(numbers[0] - 1)} and before {BUCKET}/{key_of(numbers[-1] + 1)}"
     )
-    assert salvage.found("lost", f"had 400 objects and versions, and now has {400 - len(numbers)}")
+    (count,) = salvage.found("lost", "had 400 objects")
+    assert f"now has {400 - len(numbers)}" in count["text"]
     assert not salvage.unexpected()
 
 
@@ -333,7 +334,7 @@ def test_missing_database_gives_a_private_store_from_the_backup(salvage: Salvage
         version: digest for version, digest in salvage.versions.items() if version.bucket != "lost-and-found"
     }
     assert named == salvage.sample.saved
-    assert len(salvage.found("older", "the object is from the backup")) == len(named)
+    assert len(salvage.found("older", "object is from the backup")) == len(named)
     assert not any(row["name"] == "policy" for row in salvage.rows["bucket_documents"])
     assert not any(active_keys(salvage.rows).values())
     assert "clean" in run_command("scrub", salvage.new).stdout

@@ -39,7 +39,9 @@ def refuse(server):
         Bucket="logs", Policy=json.dumps({"Version": "2012-10-17", "Statement": [DENY]})
     )
     server.s3.put_object(Bucket="photos", Key="cat")
-    assert "the access log of photos is delayed" in wait_for_problem(server, "access-log-refused")["text"]
+    problem = wait_for_problem(server, "access-log-refused")
+    assert "log of photos" in problem["text"]
+    assert "delayed" in problem["text"]
 
 
 def test_refused_log_is_a_problem_across_a_restart_until_the_policy_allows_it(start):

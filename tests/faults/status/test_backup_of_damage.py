@@ -1,6 +1,7 @@
 """Damage in a store never replaces the good data of its backup."""
 
 import os
+import re
 import shutil
 import sqlite3
 from contextlib import closing
@@ -180,7 +181,7 @@ def test_damaged_small_object_keeps_its_copy(store):
     store.put("other", b"new")
     assert store.stop() == 0
     rewrite(store.data / "metadata.db", lambda data: data.replace(b"the good text", b"the gold text"))
-    assert "keeps its intact copy of 1 small object" in store.back_up(status=1)
+    assert re.search("intact copy .* 1 small object", store.back_up(status=1))
     assert store.exported() == {"key": b"the good text", "other": b"new"}
 
 

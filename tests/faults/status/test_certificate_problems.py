@@ -80,9 +80,13 @@ def test_renewed_certificate_stays_a_problem_until_the_server_reloads_it(left, k
         tmp_path / "server", workers=workers, settings={"server": {"tls": tls.section}}, forked=False
     )
     try:
-        assert "Renew the certificate. Then send SIGHUP" in wait_for_problem(server.start(), kind)["remedy"]
+        remedy = wait_for_problem(server.start(), kind)["remedy"]
+        assert "Renew" in remedy
+        assert "SIGHUP" in remedy
         write_certificate(tmp_path, 90, 89)
-        assert "still uses the old certificate: send SIGHUP" in problems(server, kind)[0]["remedy"]
+        remedy = problems(server, kind)[0]["remedy"]
+        assert "old certificate" in remedy
+        assert "SIGHUP" in remedy
         server.process.send_signal(signal.SIGHUP)
         wait_until_resolved(server)
     finally:

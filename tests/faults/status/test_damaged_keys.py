@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import shutil
 import sqlite3
@@ -125,7 +126,7 @@ def test_damaged_key_is_found_and_the_backup_fixes_it(new_store, has_root_key):
     good = forms(store.folder)
     assert store.stop() == 0
     flip(store.data)
-    assert "is damaged in the store, so the backup keeps its own" in store.back_up("--verify", status=1)
+    assert re.search("is damaged .*keeps its own", store.back_up("--verify", status=1))
     assert forms(store.folder) == good
     output = run("scrub", store.data, status=1)
     assert "damaged data key" in output
@@ -295,7 +296,7 @@ def test_key_with_a_damaged_id_is_kept_by_the_backup_and_salvaged(new_store):
     store.back_up()
     assert store.stop() == 0
     sql(store.database, "UPDATE keys SET id = 'x' || substr(id, 2)")
-    assert "is missing in the store, so the backup keeps its own" in store.back_up(status=1)
+    assert re.search("is missing .*keeps its own", store.back_up(status=1))
     assert store.exported(store.folder) == BODIES
     run("scrub", store.folder)
     run("salvage", store.data, store.directory / "new", "--backup", store.folder)

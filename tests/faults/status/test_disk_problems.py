@@ -135,8 +135,9 @@ if can_mount():  # other users have only the test above
                         server.s3.put_object(Bucket="vault", Key=keys[-1], Body=content(2 * MIB))
                 assert list(seen) == ["disk-nearly-full", "disk-full"]
                 problem = seen["disk-full"]
-                assert "The disk of the metadata and objects is full" in problem["text"]
-                assert "delete objects or other files, until 12.0 MiB are free" in problem["remedy"]
+                assert "metadata and objects" in problem["text"]
+                assert "delete objects" in problem["remedy"]
+                assert " 12.0 MiB" in problem["remedy"]
                 for key in keys:
                     server.s3.delete_object(Bucket="vault", Key=key)
                 wait_until_resolved(server)

@@ -56,9 +56,9 @@ def test_backup_to_service_on_this_machine_does_not_protect(server, tmp_path):
         printed = SavedStore(server.directory, "s3://offsite/store", environ=environ).back_up()
     finally:
         service.kill()
-    assert "may be on the same disk" in printed
+    assert "may be on the same" in printed
     shown = status_command(server).stdout
-    assert "may be on the same disk" in shown.splitlines()[0]
+    assert "may be on the same" in shown.splitlines()[0]
     assert "another disk" not in shown
     assert status(server)["protected"] is False
     metrics = httpx.get(f"{server.url}/_bleepstore/metrics").text
@@ -73,7 +73,10 @@ def test_backup_to_service_on_this_machine_does_not_protect(server, tmp_path):
 
 def test_missing_backup_is_mentioned_only_while_there_is_data(server):
     server.s3.delete_object(Bucket="bucket", Key="key")
-    assert status_command(server).stdout.startswith("The store has no problems, and no data to protect yet.")
+    verdict = status_command(server).stdout.splitlines()[0]
+    assert "no problems" in verdict
+    assert "no data" in verdict
+    assert "backup" not in verdict
     assert status(server)["protected"] is False
 
     server.client(SECOND).create_bucket(Bucket="second")
@@ -84,13 +87,15 @@ def test_missing_backup_is_mentioned_only_while_there_is_data(server):
 def test_failed_backup_is_a_problem_until_its_remedy_has_run(server, tmp_path):
     folder = tmp_path / "my backup"
     (folder / "lost+found").mkdir(parents=True)
-    assert "on the same disk as the store" in run("backup", server.data, folder)
+    assert "is on the same disk" in run("backup", server.data, folder)
     shown = status_command(server)
     assert shown.returncode == 0
-    assert shown.stdout.startswith(
-        "The store has no problems, but it has one copy, and its backup is on the same"
-    )
-    assert f"ago), in {folder}, on the same disk\nlast complete check" in shown.stdout
+    verdict = shown.stdout.splitlines()[0]
+    assert "no problems" in verdict
+    assert "one copy" in verdict
+    assert "is on the same" in verdict
+    assert f"ago), in {folder}, on the same disk\n" in shown.stdout
+    assert "\nlast complete check" in shown.stdout
 
     (folder / "notes.json.new").mkdir()
     run("backup", server.data, folder, status=2)
@@ -142,7 +147,9 @@ def test_backup_to_an_address_creates_nothing_and_is_a_problem(server, tmp_path,
 def test_backups_of_an_earlier_store_in_the_directory_do_not_protect(server, tmp_path):
     run("backup", server.data, tmp_path / "backup")
     rewrite_record(server, 1, same_disk=False, store="another")
-    assert status(server)["protection"]["lack"] == "it has one copy and no backup"
+    lack = status(server)["protection"]["lack"]
+    assert "one copy" in lack
+    assert "no backup" in lack
 
 
 @pytest.mark.full

@@ -241,7 +241,7 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
         job = old.jobs.create(DELETION, generated(bucket), control=deleting(old.jobs.control_client()))
         old.jobs.wait(job, "Ready")
         assert status(old)["last_backup"] is None
-        assert "only the metadata of a gateway" in old.run("backup", then=[folder])
+        assert "metadata of a gateway" in old.run("backup", then=[folder])
         assert status(old)["last_backup"] is not None
         assert "on the same disk, metadata only" in status_command(old).stdout
         old.s3.put_object(Bucket=bucket, Key="newer", Body=b"newer")

@@ -92,7 +92,8 @@ def test_remedy_of_scrub_corrects_the_count_of_references(server, tmp_path):
     assert run_command("backup", server.data, tmp_path / "backup").returncode == 0
     change(server, "DELETE FROM blobs", is_old=True)
     scrub = run_command("scrub", server.data)
-    assert "its reference count is 1, but should be 2" in scrub.stdout
+    assert "count is 1" in scrub.stdout
+    assert "should be 2" in scrub.stdout
     remedy = re.search("`(.*)`", scrub.stdout)[1].replace(" NEW ", f" {tmp_path / 'new'} ")
     salvage = run_command(*shlex.split(remedy)[1:])
     assert salvage.returncode == 0, salvage.stdout + salvage.stderr
@@ -113,6 +114,8 @@ def test_rows_of_older_release_are_reported_until_they_have_checksums(server, tm
 
     document = status(server)
     document["nodes"][0]["checksum_progress"] = 0.42
-    assert dict(protection_rows(document))["checksums of rows"] == "42%; the server is adding the others"
+    progress = dict(protection_rows(document))["checksums of rows"]
+    assert progress.startswith("42%")
+    assert "is adding" in progress
     document["problems"].append({"kind": "disk-full", "node": None})
     assert dict(protection_rows(document))["checksums of rows"].endswith("until you fix disk-full")

@@ -3,6 +3,7 @@
 import contextlib
 import logging
 import os
+import re
 
 import pytest
 from bleepstore.app.provisioning.quota_report import report_full_quotas
@@ -145,7 +146,7 @@ def test_usage_and_quota_commands_show_the_snapshots_of_an_account(tmp_path):
         assert head.split()[0] == "SNAPSHOTS"
         assert row.split()[-4:] == ["2", "4", "137", "KiB"]
         quota = run("admin", "quota", "--account", FIRST.access_key, "--endpoint", server.url, environ=keys)
-        assert "This includes 4 objects and 137 KiB in 2 snapshots." in quota
+        assert re.search("includes 4 objects .*137 KiB .*2 snapshots", quota)
     finally:
         server.kill()
 

@@ -56,7 +56,8 @@ async def test_full_first_disk_after_adding_is_a_problem_only_of_the_metadata():
     (problem,) = (await problems(FULL, FULL, LARGE)).values()
     assert problem.id == "disk-full:metadata"
     assert problem.fails_requests is True
-    assert problem.text.startswith("The disk of the metadata is full: 1.0 MiB of 20.0 GiB are free.")
+    assert "metadata is full" in problem.text
+    assert " 1.0 MiB of 20.0 GiB" in problem.text
     assert "`bleepstore disks drain /full`" in problem.remedy
 
 

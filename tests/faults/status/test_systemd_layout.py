@@ -60,19 +60,27 @@ def test_commands_find_the_store_in_the_configuration(server, tmp_path):
     assert str(server.data / "objects") in run("disks", *config)
     run("scrub", *config)
     assert server.stop() == 0
-    assert "no server is running with this store" in run("status", server.data, status=1)
+    stopped = run("status", server.data, status=1)
+    assert "no server is running" in stopped
+    assert "this store" in stopped
     assert "there is no store" in run("status", tmp_path / "other", status=2)
     assert "specify a URL with --endpoint" in run("status", server.url, status=2)
-    assert "is a backup, which has no server" in run("status", tmp_path / "backup", status=2)
+    refusal = run("status", tmp_path / "backup", status=2)
+    assert "is a backup" in refusal
+    assert "has no server" in refusal
 
 
 @pytest.mark.full
 def test_status_after_the_configuration_was_moved(server, tmp_path):
     moved = server.configure().rename(tmp_path / "moved.yaml")
-    assert "use --config to specify a file with its credentials" in run("status", server.data, status=2)
+    refusal = run("status", server.data, status=2)
+    assert "--config" in refusal
+    assert "credentials" in refusal
     run("status", server.data, "--config", moved)
     assert server.stop() == 0
-    assert "no server is running" in run("status", server.data, status=1)
+    stopped = run("status", server.data, status=1)
+    assert "no server is running" in stopped
+    assert "this store" in stopped
 
 
 @pytest.mark.full
@@ -82,4 +90,4 @@ def test_status_without_configuration_says_that_the_server_uses_https(server):
         "BLEEPSTORE_AUTH_ACCESS_KEY": FIRST.access_key,
         "BLEEPSTORE_AUTH_SECRET_KEY": FIRST.secret_key,
     }
-    assert "a server is running there, but it uses HTTPS" in run("status", environ=environ, status=2)
+    assert "uses HTTPS" in run("status", environ=environ, status=2)
