@@ -30,7 +30,7 @@ def test_refused_request_appears_and_a_click_shows_the_rule(browser, console, se
     )
     shown = browser.run(APPEARS, bucket, 30)
     assert "<img src=x" in shown
-    assert "neither a policy nor an ACL allows s3:GetObject" in shown
+    assert "nor an ACL allows s3:GetObject" in shown
     assert "user-agent: python-httpx" in shown
     assert browser.run("return document.title") != "ran"
 

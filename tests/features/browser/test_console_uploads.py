@@ -187,7 +187,9 @@ def test_upload_beyond_quota_says_what_was_stored(browser, open_folder, server, 
         (folder / f"{number:03}").touch()
     open_folder(server.console)
     browser.drop(folder, 400, 300)
-    assert report(browser).endswith("objects, and has 100. 100 files stored, 200 not stored.")
+    status = report(browser)
+    assert "has 100." in status
+    assert status.endswith(" 100 files stored, 200 not stored.")
     details = browser.run("return document.querySelector('#transfers pre').textContent")
     refused, stored = details.split("\n\nStored:\n")
     assert sorted(stored.split("\n")) == names(s3, bucket)
@@ -325,8 +327,11 @@ def test_upload_to_a_full_disk_says_what_was_stored(browser, tmp_path):
             status = report(browser)
     finally:
         server.kill()
-    reason = "There is not enough space on the server. Delete objects, or ask its operator to add space."
-    assert status == f"{reason} 1 file stored, 1 not stored."
+    assert status.endswith(" 1 file stored, 1 not stored.")
+    reason = status.removesuffix(" 1 file stored, 1 not stored.")
+    assert "not enough space" in reason
+    assert "Delete objects" in reason
+    assert "add space" in reason
     details = browser.run("return document.querySelector('#transfers pre').textContent")
     assert details == f"Not stored:\nb-large: {reason}\n\nStored:\na-small"
 

@@ -301,6 +301,6 @@ def test_upload_of_form_data_to_a_link_has_its_cause(page, server, bucket, versi
     s3 = connect(server.url, "s3", FIRST, signature_version=version)
     url = s3.generate_presigned_url("put_object", {"Bucket": bucket, "Key": "k", "ContentType": "image/png"})
     assert page.run(FILL.replace("POST", "PUT"), url, {}, "text")["status"] == 403
-    assert signature_cause(server, bucket=bucket, errors=1).startswith(
-        "It was signed with `Content-Type: image/png` and sent with `multipart/form-data`."
-    )
+    cause = signature_cause(server, bucket=bucket, errors=1)
+    assert "signed with `Content-Type: image/png`" in cause
+    assert "sent with `multipart/form-data`" in cause

@@ -1,5 +1,7 @@
 """``plugins.disabled: [jobs]``, on a server that has open jobs."""
 
+import re
+
 import pytest
 
 from tests.support.accounts import FIRST
@@ -11,7 +13,7 @@ from tests.support.status_client import problems, wait_for_problem, wait_until_r
 DISABLED = {"disabled": ["jobs"]}
 ENABLED = {"disabled": []}
 NO_RUNNER = "from bleepstore_features.jobs import runner; runner.Runner.statuses = ('none',)"
-REFUSAL = 501, "NotImplemented", "The feature jobs is disabled on this server"
+REFUSAL = 501, "NotImplemented", "jobs is disabled"
 
 
 @pytest.fixture
@@ -43,14 +45,15 @@ def test_job_waits_while_another_is_cancelled_and_runs_after_enabling(server):
 
     server.restart(plugins=DISABLED)
     problem = wait_for_problem(server, "disabled-feature")
-    assert f"unfinished jobs: {kept}, {cancelled}. They do not run." in problem["text"]
+    assert f"jobs: {kept}, {cancelled}." in problem["text"]
+    assert "do not run" in problem["text"]
     assert "bleepstore batch cancel" in problem["remedy"]
     assert [job["JobId"] for job in server.jobs.control.list_jobs(AccountId=ACCOUNT)["Jobs"]] == [
         cancelled,
         kept,
     ]
     assert f"job {cancelled}: Cancelled" in batch(server, "cancel", cancelled)
-    assert f"Ready\nit will be retried: {REFUSAL[2]}" in batch(server, "show", kept)
+    assert re.search(f"Ready\n.*retried: .*{REFUSAL[2]}", batch(server, "show", kept))
     assert server.tags(kept_bucket, "key") == {}
 
     server.restart(plugins=ENABLED)

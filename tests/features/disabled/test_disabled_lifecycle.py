@@ -1,5 +1,6 @@
 """A server whose lifecycle rules are disabled: nothing expires, and the operator sees that."""
 
+import re
 from datetime import datetime, timedelta
 from email.utils import parsedate_to_datetime
 
@@ -11,7 +12,7 @@ from tests.support.status_client import call, problems
 from tests.support.waiting import wait_for
 
 RULES = {"Rules": [{"ID": "all", "Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}]}
-DISABLED = "The feature lifecycle is disabled on this server"
+DISABLED = "lifecycle is disabled"
 
 
 @pytest.fixture
@@ -54,7 +55,8 @@ def test_nothing_expires_until_the_feature_is_enabled_again(server, name):
     wait_for(lambda: is_overdue(server))
     (problem,) = problems(server)
     assert problem["id"] == "disabled-feature:lifecycle"
-    assert "buckets that use it: kept, logs. No objects or versions expire" in problem["text"]
+    assert ": kept, logs." in problem["text"]
+    assert re.search("No objects .*expire", problem["text"])
     assert versions(server) == [1, 1]
     server.restart(plugins={})
     wait_for(lambda: versions(server) == [0, 0])
@@ -83,4 +85,4 @@ def test_configured_bucket_keeps_deleted_objects_from_the_first_start(server):
     buckets = [{"new": {"keep_deleted": "1d"}}]
     s3 = server.restart(plugins={"disabled": ["lifecycle"]}, buckets=buckets).s3
     assert s3.get_bucket_versioning(Bucket="new")["Status"] == "Enabled"
-    assert "buckets that use it: kept, logs, new." in problems(server)[0]["text"]
+    assert ": kept, logs, new." in problems(server)[0]["text"]

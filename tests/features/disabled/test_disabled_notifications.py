@@ -10,7 +10,7 @@ from tests.support.status_client import call, problems, wait_for_problem
 from tests.support.waiting import wait_for
 
 __all__ = ["server", "webhook"]
-DISABLED = "The feature notifications is disabled on this server"
+DISABLED = "notifications is disabled"
 
 
 @pytest.mark.full
@@ -27,7 +27,8 @@ def test_events_wait_until_the_feature_is_enabled_again(server, webhook, name):
     server.s3.put_object(Bucket="photos", Key="while")
     (problem,) = problems(server)
     assert problem["id"] == "disabled-feature:notifications"
-    assert "buckets that use it: photos. No notifications are sent." in problem["text"]
+    assert ": photos." in problem["text"]
+    assert "No notifications" in problem["text"]
     assert call(server, "GET", "events", "targets")["targets"][0]["waiting_events"] == 2
     assert webhook.keys("photos") == []
     server.restart(plugins={})

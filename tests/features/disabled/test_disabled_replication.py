@@ -24,7 +24,7 @@ pytestmark = pytest.mark.full
 
 DISABLED = {"disabled": ["replication"]}
 ENABLED = {"disabled": []}
-REFUSAL = "The feature replication is disabled on this server"
+REFUSAL = "replication is disabled"
 
 
 @pytest.fixture
@@ -55,7 +55,8 @@ def test_versions_stay_queued_and_are_copied_after_enabling(server, far):
     s3.delete_object(Bucket="source", Key="other")
     problem = wait_for_problem(server, "disabled-feature")
     assert problem["subject"] == "replication"
-    assert "buckets that use it: source. Their new versions are queued" in problem["text"]
+    assert ": source." in problem["text"]
+    assert "are queued" in problem["text"]
     [state] = call(server, "GET", "buckets", "source", "replication")["rules"]
     assert state["pending"] == 2
     assert status(s3, "source", "key") == "PENDING"

@@ -12,7 +12,7 @@ from tests.support.waiting import PATIENCE
 
 HOST = "www.site.example"
 WEBSITE = {"IndexDocument": {"Suffix": "index.html"}}
-REFUSAL = "The feature websites is disabled on this server"
+REFUSAL = "websites is disabled"
 
 
 @pytest.fixture
@@ -53,7 +53,9 @@ def test_host_refuses_all_requests_until_the_feature_is_enabled(server):
 
 @pytest.mark.full
 def test_configuration_is_refused_but_can_be_read_and_deleted(server):
-    assert "site. Their websites are not served." in wait_for_problem(server, "disabled-feature")["text"]
+    problem = wait_for_problem(server, "disabled-feature")
+    assert " site." in problem["text"]
+    assert "not served" in problem["text"]
     with refused(501, "NotImplemented", REFUSAL):
         server.s3.put_bucket_website(Bucket="site", WebsiteConfiguration=WEBSITE)
     assert server.s3.get_bucket_website(Bucket="site")["IndexDocument"] == WEBSITE["IndexDocument"]

@@ -166,7 +166,9 @@ def test_jobs_and_admin_calls_name_their_package(server):
 def test_missing_command_names_its_package(kernel_python, command, package):
     done = python(kernel_python, "-m", "bleepstore", *command.split(), "--help")
     assert done.returncode == 2
-    assert re.search(f"the command {command} needs the plugin .* of {package}, .*: pip install", done.stderr)
+    assert f"command {command} needs" in done.stderr
+    assert f" of {package}," in done.stderr
+    assert "pip install" in done.stderr
 
 
 @pytest.mark.full

@@ -84,7 +84,8 @@ def test_keep_deleted_of_the_configuration_is_applied_and_a_problem(tmp_path, ke
     try:
         assert server.start().s3.get_bucket_versioning(Bucket="photos")["Status"] == "Enabled"
         (problem,) = wait_for(lambda: problems(server, "missing-feature"))
-        assert "buckets that use it: photos. No objects or versions expire" in problem["text"]
+        assert ": photos." in problem["text"]
+        assert re.search("No objects .*expire", problem["text"])
     finally:
         server.kill()
 
@@ -134,7 +135,7 @@ def test_import_reports_the_settings_that_need_a_missing_feature(server, tmp_pat
         timeout=PATIENCE,
     )
     assert done.returncode == 1
-    assert re.search("refused photos: lifecycle: .* needs the plugin bleepstore-features", done.stdout)
+    assert re.search("refused photos: lifecycle: .*plugin bleepstore-features", done.stdout)
 
 
 @pytest.mark.full

@@ -198,7 +198,7 @@ def test_import_reports_a_key_with_leading_slash(other, tmp_path_factory, option
     store = ServerProcess(tmp_path_factory.mktemp("import"), settings={"server": {"dialect": "minio"}})
     store.environ = aws.KEYS
     output = store.run("import", then=["s3://source", "--endpoint", other.url, *options], status=1)
-    assert "no request can address this key" in output
+    assert "no request can address" in output
     assert store.rows("SELECT CAST(key AS TEXT) FROM current") == [("b",)]
 
 

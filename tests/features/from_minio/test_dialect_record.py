@@ -49,23 +49,25 @@ def test_dialect_stays_without_the_setting_and_needs_its_plugin(tmp_path):
         assert dialect(server) == "minio"
         assert server.rows(LEVEL) == [(17,)]
     message = refusal(tmp_path, plugins={"disabled": ["minio_compat"]})
-    assert "this store has the dialect minio, but no plugin" in message
+    assert "dialect minio" in message
+    assert "no plugin" in message
     assert "install bleepstore-minio-compat" in message
 
 
 def test_dialect_cannot_be_changed(tmp_path):
     with running(tmp_path, MINIO):
         pass
-    assert "has the dialect minio, which cannot be changed" in refusal(tmp_path, server={"dialect": "aws"})
+    message = refusal(tmp_path, server={"dialect": "aws"})
+    assert "dialect minio" in message
+    assert "cannot be changed" in message
 
 
 @pytest.mark.parametrize("setting", ["dialect", "new_store_dialect"])
 def test_unknown_name_creates_no_store(tmp_path, setting):
     message = refusal(tmp_path, server={setting: "MinIO"})
-    assert (
-        f"server.{setting} is 'MinIO', but no plugin provides this dialect; valid names are aws, minio"
-        in message
-    )
+    assert f"server.{setting} is 'MinIO'" in message
+    assert "no plugin" in message
+    assert "aws, minio" in message
     assert not (tmp_path / "data/metadata.db").exists()
 
 

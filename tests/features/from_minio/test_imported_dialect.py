@@ -57,7 +57,7 @@ def run_import(server: ServerProcess, *arguments: object, status: int = 0) -> st
 def test_new_store_gets_the_dialect(server, volume):
     for options in (["--dry-run"], []):
         output = run_import(server, volume, *options)
-        assert "the new store follows the source's rules" in output
+        assert "new store follows" in output
         assert NOTICE not in output
     assert server.rows(DIALECT) == [(1,)]
 

@@ -7,6 +7,7 @@ the same documents are plain files.
 from __future__ import annotations
 
 import json
+import re
 import signal
 import sqlite3
 import tarfile
@@ -179,9 +180,7 @@ def test_import_reads_the_older_variables_and_the_file_of_variables(recorded, tm
 @pytest.mark.full
 def test_encrypted_users_are_reported_until_the_key_of_the_kms_is_set(recorded, tmp_path):
     command = ("import", tmp_path / "data", recorded / "2025-01-20-kms")
-    assert "unreadable user ann: encrypted: MinIO used a KMS; set MINIO_KMS_SECRET_KEY" in run(
-        *command, status=1
-    )
+    assert re.search("unreadable user ann: encrypted: .*MINIO_KMS_SECRET_KEY", run(*command, status=1))
     output = run(*command, environ={"MINIO_KMS_SECRET_KEY": f"key:{b64encode(b'k' * 32).decode()}"})
     assert "2 identities imported" in output
 

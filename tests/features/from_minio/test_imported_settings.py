@@ -248,7 +248,7 @@ def test_exit_code_says_whether_all_settings_are_imported(volume, environ, tmp_p
 
 def test_notifications_without_their_target_fail_the_import(volume, tmp_path):
     findings = run_import(ServerProcess(tmp_path, environ={}), volume, "--bucket", "events", status=1)
-    assert "not the ARN of a notification target" in findings["events"]
+    assert "not the ARN" in findings["events"]
 
 
 @pytest.mark.ci

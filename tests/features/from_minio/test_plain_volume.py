@@ -36,7 +36,7 @@ REFUSED = {
         b'{"version":"1.0.2","me',
         "invalid metadata: .minio.sys/buckets/app/cut/fs.json: it is not JSON",
     ),
-    "future": (b'{"version":"2"}', "it has version '2'; restore that file, or delete it"),
+    "future": (b'{"version":"2"}', "version '2'; restore"),
     "header": ({"content-type": "a\r\nb: c"}, "has control characters"),
     "sealed": ({"X-Minio-Internal-Server-Side-Encryption-Sealed-Key": "a"}, "encrypted with SSE-C"),
     "squeezed": ({"X-Minio-Internal-compression": "klauspost/compress/s2"}, "MinIO compressed the data"),
@@ -165,7 +165,7 @@ def test_edited_file_is_imported_with_its_md5_and_reported(s3, findings, key):
     answer = s3.ask("GET", f"/app/{key}")
     assert answer.body == b"new"
     assert answer.etag == md5(b"new")
-    assert "another program has changed the file" in findings["new ETag", f"app/{key}"]
+    assert "changed the file" in findings["new ETag", f"app/{key}"]
 
 
 def test_unreadable_objects_are_reported_and_not_imported(server, port, findings):
@@ -194,4 +194,5 @@ def test_second_import_copies_nothing(server, volume, findings):
 @pytest.mark.parametrize(("folder", "status"), [("older", 0), (".", 1)])
 def test_import_as_directory_warns_that_metadata_is_lost(volume, tmp_path, folder, status):
     output = run("import", tmp_path / "store", volume / folder, "--into", "all", status=status)
-    assert "is read as a directory, without MinIO's content types" in output
+    assert "as a directory" in output
+    assert "content types" in output

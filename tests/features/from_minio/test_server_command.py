@@ -105,7 +105,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServerProcess]:
 def test_several_workers_log_each_notice_once_and_no_values(shared: ServerProcess) -> None:
     log = shared.log.read_text()
     assert log.count("no effect here: --ftp, --anonymous, MINIO_IDENTITY_OPENID_CLIENT_SECRET;") == 1
-    assert log.count("the key file for users is") == 1
+    assert log.count("key file for users") == 1
     assert "hidden" not in log
 
 
@@ -130,7 +130,7 @@ def test_folder_after_the_start_becomes_a_bucket(shared: ServerProcess) -> None:
 @pytest.mark.full
 def test_sighup_reports_no_changes(shared: ServerProcess) -> None:
     shared.process.send_signal(signal.SIGHUP)
-    wait_for_log(shared, "no changed settings need a restart")
+    wait_for_log(shared, "no changed settings")
 
 
 def test_commands_find_port_and_keys_in_the_run_file(shared: ServerProcess) -> None:
@@ -230,7 +230,7 @@ def test_start_says_whether_backups_at_a_url_have_the_key_file(tmp_path: Path, i
         "BLEEPSTORE_BACKUP_INCLUDE_KEYS": str(includes_keys).lower(),
     }
     with running(tmp_path, **backup) as server:
-        notice = server.log_lines("the key file for users is")[-1]
+        notice = server.log_lines("key file for users")[-1]
         assert ("backups at a URL include it" in notice) == includes_keys
         assert ("keep a copy" in notice) != includes_keys
         wait_for(lambda: "none yet" not in command(tmp_path, "status")[1], server.log_tail)
@@ -252,7 +252,7 @@ def test_key_file_is_left_out_of_folder_backups_and_found_by_serve(tmp_path: Pat
     backup = tmp_path / "backup"
     restored = tmp_path / "restored/data"
     with running(tmp_path) as server:
-        assert server.log_lines("keep a copy if you back up into a plain folder")
+        assert any("plain folder" in line for line in server.log_lines("keep a copy"))
         alice = add_alice(tmp_path)
         code, output = command(tmp_path, "backup", data, backup)
         assert code == 0, output

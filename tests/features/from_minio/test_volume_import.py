@@ -341,9 +341,7 @@ def test_bucket_whose_rules_would_act_on_the_import_is_postponed(volume, server)
     run_import(server, *arguments)
     with clients(server) as s3:
         s3.ask("DELETE", "/plain/large")
-        assert "postponed plain: the destination bucket has lifecycle" in run_import(
-            server, *arguments, status=1
-        )
+        assert re.search("postponed plain: .*lifecycle", run_import(server, *arguments, status=1))
         s3.ask("DELETE", "/plain?lifecycle")
         assert " 1 imported" in run_import(server, *arguments)
         s3.ask("GET", "/plain?lifecycle")

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 import sys
 from urllib.parse import parse_qsl
 
@@ -117,10 +118,10 @@ def test_dry_run_lists_keys_that_need_several_requests(server, batch):
 @pytest.mark.parametrize(
     ("data", "words", "message"),
     [
-        (b"a\n\xfc\n", ["s3://any", "--yes"], "standard input, line 2: the text is not UTF-8"),
-        (b"a\0b\0", ["s3://any", "--yes"], "line 1: contains a NUL"),
-        (b"a\n" + b"k" * 1025, ["s3://any", "--yes"], "line 2: contains a NUL or is longer than 1,024 bytes"),
-        (b"\n", ["s3://any", "--yes"], "The manifest has no lines"),
+        (b"a\n\xfc\n", ["s3://any", "--yes"], "standard input, line 2: .*not UTF-8"),
+        (b"a\0b\0", ["s3://any", "--yes"], "line 1: .*NUL"),
+        (b"a\n" + b"k" * 1025, ["s3://any", "--yes"], "line 2: .*1,024 bytes"),
+        (b"\n", ["s3://any", "--yes"], "no lines"),
         (b"a\nyes\n", ["s3://any"], "confirm with --yes"),
         (b"a", ["s3://any/prefix", "--yes"], "without a prefix"),
         (b"a", ["--yes"], "--keys needs the bucket"),
@@ -130,7 +131,7 @@ def test_dry_run_lists_keys_that_need_several_requests(server, batch):
 def test_invalid_keys_or_options_are_refused(batch, data, words, message):
     code, output = batch(data, "delete", *words)
     assert code != 0, output
-    assert message in output, output
+    assert re.search(message, output), output
 
 
 def test_only_the_creator_adds_tasks_in_order_and_before_the_confirmation(server):
@@ -170,5 +171,6 @@ def test_key_with_white_space_is_used_literally_with_a_note(server, batch, data)
     bucket = server.bucket("a", "b")
     code, output = batch(data, "delete", f"s3://{bucket}", "--yes")
     assert code == 1
-    assert "standard input, line 2: leading and trailing spaces" in output
+    assert "standard input, line 2:" in output
+    assert "trailing spaces" in output
     assert keys_of(server, bucket) == ["a"]

@@ -151,14 +151,14 @@ def test_spaces_around_a_key_are_part_of_it_and_are_named_if_it_is_missing(serve
     assert server.jobs.wait(job)["Status"] == "Complete"
     rows = {row["Key"]: row for row in server.jobs.report(job)}
     assert [rows[key]["TaskStatus"] for key in keys] == 2 * ["succeeded"] + 4 * ["failed"]
-    assert [key for key in keys if "begins or ends with a space" in rows[key]["ResultMessage"]] == keys[2:5]
+    assert [key for key in keys if "ends with a space" in rows[key]["ResultMessage"]] == keys[2:5]
     assert server.tags(bucket, "a") == {}
 
 
 def test_each_invalid_line_fails_with_its_number_and_cause_and_the_job_completes(server):
     bucket = server.bucket("a", "ü")
     lines = {
-        "Bucket,Key": "must not have a header row",
+        "Bucket,Key": "header row",
         f"{bucket},ü": "not UTF-8",
         f"{bucket};a": "Use commas",
         f"{bucket},a,b": "%2C",

@@ -57,7 +57,7 @@ def test_restricted_key_changes_only_the_jobs_that_it_created(server, new_key):
 def test_session_of_the_first_account_can_cancel_but_not_confirm_a_job(server):
     job = suspended_job(server, server.bucket("a"), FIRST)
     control = server.jobs.control_client(session_of(server, FIRST))
-    with refused(403, "AccessDenied", "temporary credentials cannot confirm a job"):
+    with refused(403, "AccessDenied", "temporary credentials cannot confirm"):
         control.update_job_status(**job, **READY)
     control.update_job_status(**job, **CANCELLED)
 

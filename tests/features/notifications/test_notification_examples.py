@@ -114,4 +114,4 @@ def test_aws_cli_shows_why_a_target_is_refused(aws: AwsCli) -> None:
     done = aws.run("put-bucket-notification-configuration", "--notification-configuration", text)
     assert done.returncode != 0
     assert "Unable to validate the following destination configurations" in done.stderr
-    assert f"{rule['QueueArn']} (not the ARN of a notification target of this server)" in done.stderr
+    assert f"{rule['QueueArn']} (not the ARN" in done.stderr

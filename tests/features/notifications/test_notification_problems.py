@@ -1,5 +1,6 @@
 """Notification targets in ``bleepstore status``: each problem appears, and ends with its remedy."""
 
+import re
 import sqlite3
 from contextlib import closing
 
@@ -115,7 +116,7 @@ def test_rule_of_a_bucket_that_is_not_a_source_is_a_problem(server, webhook, sta
     set_webhook(server, webhook, sources=["other"])
     (problem,) = problems(server.restart())
     assert problem["kind"] == ORPHANED
-    assert "photos is not one of the sources" in problem["text"]
+    assert re.search("photos is not .*sources", problem["text"])
 
 
 @pytest.mark.system

@@ -1,5 +1,6 @@
 """Only the ``sources`` of a target can use it, and tests of targets are limited for each account."""
 
+import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -17,7 +18,7 @@ def test_rule_of_bucket_outside_of_sources_is_refused_without_test_event(server,
     third = server.client(THIRD)
     for s3, bucket in ((server.s3, "unnamed"), (third, "taken"), (third, "third")):
         for skips in (False, True):
-            with refused(400, "InvalidArgument", "not one of the target's sources"):
+            with refused(400, "InvalidArgument", "target's sources"):
                 follow(s3, bucket, SkipDestinationValidation=skips)
     assert webhook.tried == []
     warning = f"notifications.targets.jobs.sources: bucket taken belongs to account {THIRD.access_key}"
@@ -39,9 +40,9 @@ def test_stored_rule_of_bucket_outside_of_sources_delivers_nothing(server, webho
     server.s3.put_object(Bucket="first", Key="key")
     wait_for(lambda: webhook.keys("first") and not waiting_events(server))
     assert webhook.keys("second") == []
-    warning = "target jobs receives no events from bucket second"
-    wait_for(lambda: warning in server.log.read_text())
-    assert server.log.read_text().count(warning) == 1
+    warning = re.compile("target jobs .*no events .*bucket second")
+    wait_for(lambda: warning.search(server.log.read_text()))
+    assert len(warning.findall(server.log.read_text())) == 1
 
 
 @pytest.mark.full

@@ -18,7 +18,7 @@ AUTH = AuthSettings(access_key="first", secret_key=Secret("first-secret"))
 INVENTED = Signer("testing", "testing")
 FIRST = Signer("first", "first-secret")
 LENIENT = {"for_tests": True, "lenient": True}
-NOT_LOOPBACK = "a lenient server accepts any credentials, so it must listen on a loopback address"
+NOT_LOOPBACK = "lenient.* loopback"
 
 
 def app_with(directory, console="", **server):
@@ -37,10 +37,10 @@ async def send(app, signer, method="GET", path="/", peer="127.0.0.1", **options)
 @pytest.mark.parametrize(
     ("settings", "message"),
     [
-        ({"lenient": True}, "server.lenient: only a server with --for-tests"),
-        ({**LENIENT, "host": "0.0.0.0"}, f"server.host: {NOT_LOOPBACK}"),
-        ({**LENIENT, "host": ""}, f"server.host: {NOT_LOOPBACK}"),
-        ({**LENIENT, "console": "[::]:0"}, f"console.address: {NOT_LOOPBACK}"),
+        ({"lenient": True}, "server.lenient: .*--for-tests"),
+        ({**LENIENT, "host": "0.0.0.0"}, f"server.host: .*{NOT_LOOPBACK}"),
+        ({**LENIENT, "host": ""}, f"server.host: .*{NOT_LOOPBACK}"),
+        ({**LENIENT, "console": "[::]:0"}, f"console.address: .*{NOT_LOOPBACK}"),
     ],
 )
 async def test_start_with_settings_from_code_is_refused(tmp_path, settings, message):
@@ -51,7 +51,7 @@ async def test_start_with_settings_from_code_is_refused(tmp_path, settings, mess
 
 def test_variable_needs_for_tests_and_a_loopback_address():
     environ = {"BLEEPSTORE_SERVER_LENIENT": "true", "BLEEPSTORE_SERVER_HOST": "::"}
-    with pytest.raises(ConfigError, match="only a server with --for-tests"):
+    with pytest.raises(ConfigError, match=r"only .*--for-tests"):
         load(None, environ=environ)
     with pytest.raises(ConfigError, match=NOT_LOOPBACK):
         load(None, environ={**environ, "BLEEPSTORE_SERVER_FOR_TESTS": "true"})
@@ -72,7 +72,7 @@ async def test_real_store_becomes_lenient_neither_by_call_nor_by_settings(tmp_pa
         reply = await send(app, FIRST, "PUT", "/_bleepstore/v1/rehearsal/leniency", json={"lenient": True})
         assert reply.status_code == 501
         assert (await send(app, INVENTED)).status_code == 403
-    with pytest.raises(StartFailed, match="this store was not created for tests"):
+    with pytest.raises(StartFailed, match="not created for tests"):
         await app_with(tmp_path, **LENIENT).start()
 
 

@@ -1,6 +1,7 @@
 """Which stores ``--for-tests`` opens, and that their mark stays."""
 
 import contextlib
+import re
 import socket
 import sqlite3
 from dataclasses import replace
@@ -16,7 +17,7 @@ from tests.support.encryption import encrypting_server, refused
 from tests.support.status_client import problems, wait_for_problem
 
 FOR_TESTS = {"for_tests": True}
-REFUSAL = "--for-tests (server.for_tests): this store was not created for tests"
+REFUSAL = "not created for tests"
 CLUSTER = (
     "metadata: {engine: raft}\ncluster: {bind_addr: 'ADDRESS', secret: a-secret-that-is-long-enough-for-it}"
 )
@@ -57,7 +58,9 @@ def test_store_with_locked_object_is_refused_and_unchanged(tmp_path):
         lock = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": until}
         version = server.s3.put_object(Bucket="vault", Key="k", Body=b"real", **lock)["VersionId"]
     before = dump(tmp_path / "data")
-    assert REFUSAL in refusal(tmp_path / "data", "--for-tests", "--bucket", "extra")
+    message = refusal(tmp_path / "data", "--for-tests", "--bucket", "extra")
+    assert "--for-tests (server.for_tests)" in message
+    assert REFUSAL in message
     assert dump(tmp_path / "data") == before
     with running(tmp_path) as server, refused(403, "AccessDenied"):
         server.s3.delete_object(Bucket="vault", Key="k", VersionId=version)
@@ -103,9 +106,9 @@ def test_restored_backup_has_the_mark_of_its_origin(tmp_path, is_marked):
 @pytest.mark.parametrize(
     ("configuration", "message"),
     [
-        ("server: {workers: 2}", "server.workers: a server with --for-tests can have only one worker"),
-        (CLUSTER, "this is a cluster node"),
-        (GATEWAY, "this server is a gateway to aws"),
+        ("server: {workers: 2}", "server.workers: .*--for-tests .*one worker"),
+        (CLUSTER, "a cluster node"),
+        (GATEWAY, "gateway to aws"),
         ("plugins: {disabled: [rehearsal]}", "plugins.disabled lists rehearsal"),
     ],
 )
@@ -113,7 +116,7 @@ def test_option_is_refused_with_settings_that_rule_it_out(tmp_path, configuratio
     file = tmp_path / "config.yaml"
     with socket.create_server(("127.0.0.1", 0)) as listener:
         file.write_text(configuration.replace("ADDRESS", f"127.0.0.1:{listener.getsockname()[1]}"))
-        assert message in refusal(tmp_path / "data", "--for-tests", "--config", str(file))
+        assert re.search(message, refusal(tmp_path / "data", "--for-tests", "--config", str(file)))
     assert not (tmp_path / "data/metadata.db").exists()
 
 

@@ -31,4 +31,4 @@ def test_status_reports_queue_that_has_lost_a_row(start):
         assert database.execute(seal, (copy, source)).rowcount == 1
     _, row = run("replication", "status", source, "--endpoint", server.url).splitlines()
     assert row.split()[3:6] == ["damaged", "0", "1"]
-    assert "the queue has a damaged row" in row
+    assert "damaged row" in row

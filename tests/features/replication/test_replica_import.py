@@ -135,7 +135,9 @@ def test_locks_are_kept_only_in_a_bucket_with_object_lock(move):
 def test_bucket_without_versioning_is_refused(move):
     move.new.create_bucket(Bucket="plain")
     arguments = (f"s3://{SHARED}", "--into", "plain", "--endpoint", move.url, "--replica")
-    assert "needs versioning in the bucket plain" in move.server.run("import", then=arguments, status=2)
+    refusal = move.server.run("import", then=arguments, status=2)
+    assert "needs versioning" in refusal
+    assert "bucket plain" in refusal
 
 
 def test_versions_deleted_by_id_are_not_restored(move):

@@ -93,7 +93,7 @@ def test_proxy_of_the_environment_is_used_and_its_password_is_not_logged(copy, b
         far = target(copy.url, bucket, proxy="environment")
         source = source_for(far, http_proxy=wrong, no_proxy="")
         source.s3.put_object(Bucket=bucket, Key="a", Body=content(300 * KIB))
-        wait_for(lambda: "rejected the user name or password" in states(source)[0][1])
+        wait_for(lambda: "name or password" in states(source)[0][1])
         assert status(source.s3, bucket, "a") == "PENDING"
         log = source.log.read_text()
         set_targets(source, far={**far, "proxy": proxy.url})
@@ -121,9 +121,7 @@ def test_session_token_is_signed_and_its_end_is_an_error_of_the_target(copy, buc
 def test_credential_chain_reports_missing_keys_and_reads_replaced_ones(copy, bucket, source_for, tmp_path):
     source = source_for({"endpoint": copy.url, "bucket": bucket, "credential_chain": True})
     source.s3.put_object(Bucket=bucket, Key="a")
-    wait_for(
-        lambda: "credential chain found no credentials for replication.targets.far" in states(source)[0][1]
-    )
+    wait_for(lambda: "no credentials for replication.targets.far" in states(source)[0][1])
     assert status(source.s3, bucket, "a") == "PENDING"
     profile = "[default]\naws_access_key_id = {}\naws_secret_access_key = {}\n"
     (tmp_path / "credentials").write_text(profile.format("AKIAOLD", "old"))

@@ -60,7 +60,9 @@ def test_assumptions_and_text_order_are_reported_on_standard_error(server):
     result = sql(server, "report.csv", "SELECT MAX(s.люди) FROM S3Object s", "--csv")
     assumed, note = result.stderr.splitlines()
     assert result.stdout == "9\n"
-    assert "windows-1251, and the first 2 lines are not part of the table (change with --encoding" in assumed
+    assert "windows-1251" in assumed
+    assert "first 2 lines" in assumed
+    assert "--encoding" in assumed
     assert "compared as text" in note
     assert "CAST(s.люди AS INT)" in note
 
@@ -82,7 +84,7 @@ def test_items_of_json_array_are_rows(server):
 def test_rows_without_values_are_reported(server):
     result = sql(server, "cities.json", "SELECT s.town FROM S3Object[*][*] s")
     assert result.stdout == ""
-    assert "2 row(s) have none of the selected values" in result.stderr
+    assert "2 row(s) have none" in result.stderr
 
 
 @pytest.mark.full

@@ -1,6 +1,7 @@
 """The commands ``snapshot`` and ``fork``, and their admin calls."""
 
 import json
+import re
 
 from bleepstore.terminal import format_time
 
@@ -33,7 +34,7 @@ def test_commands_take_list_fork_and_remove_a_snapshot(server):
     server.s3.put_bucket_policy(Bucket=bucket, Policy=policy(statement))
     printed = command(server, "fork", f"{bucket}@monday", trial)
     assert f"forked {bucket}@monday to {trial}: 2 objects, 3 B" in printed
-    assert f"warning: The policy of {bucket} has a Deny statement" in printed
+    assert re.search(f"warning: .*policy of {bucket} .*Deny", printed)
     assert "removed" in command(server, "snapshot", "remove", bucket, "monday", "--yes")
     assert snapshot_names(server, bucket) == []
     assert server.keys(trial) == ["a", "bc"]

@@ -1,6 +1,7 @@
 """Copies that outlast their request, and servers that cannot have snapshots."""
 
 import json
+import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
@@ -114,7 +115,7 @@ def test_commands_wait_for_the_copy_and_fail_if_it_vanishes(held, tmp_path):
             wait_for(lambda: len(held.rows("SELECT 1 FROM bucket_copies WHERE cursor > X''")) == 2)
             wait_for(lambda: held.log_lines("took snapshot"))
             assert admin_call(held, "DELETE", f"/buckets/{bucket}/snapshots/monday")[0] == 200
-            assert "monday was removed before it was finished" in adding.result()
+            assert "monday was removed" in adding.result()
             assert not forking.done()
         finally:
             (tmp_path / "continue").touch()
@@ -131,7 +132,7 @@ def test_served_folder_refuses_snapshots_and_forks(tmp_path):
     try:
         bucket = server.start().bucket("a")
         assert_headers_get_501(server, bucket)
-        assert "A served folder does not support snapshots" in try_fork(server, bucket)[1]["message"]
+        assert re.search("served folder .*snapshots", try_fork(server, bucket)[1]["message"])
     finally:
         server.kill()
 

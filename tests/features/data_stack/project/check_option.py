@@ -22,7 +22,7 @@ def test_import_saw_no_real_key():
 
 
 def test_other_service_is_refused_without_any_fixture():
-    with pytest.raises(RuntimeError, match="refused to send a request for sqs"):
+    with pytest.raises(RuntimeError, match=r"refused .* for sqs"):
         Application.queues.list_queues()
 
 

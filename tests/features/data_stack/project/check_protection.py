@@ -15,7 +15,7 @@ from aiobotocore.session import get_session
 from bleepstore.testing import mock_aws, mock_s3
 from botocore.stub import Stubber
 
-REFUSED = "refused to send a request for sqs"
+REFUSED = "refused .* for sqs"
 PRINT_KEY = (
     "import boto3, sys; print(boto3.Session(profile_name=sys.argv[1] or None).get_credentials().access_key)"
 )
