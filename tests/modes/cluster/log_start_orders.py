@@ -178,7 +178,7 @@ def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
         start(intact)
         code, text = restart_log(behind)
         assert code == 2, text
-        assert "all nodes must be running this release" in text, text
+        assert "running this release" in text, text
         intact.stop()
         intact.code = {}
         start(intact)

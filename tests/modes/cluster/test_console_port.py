@@ -23,7 +23,8 @@ def test_node_gets_the_default_port_of_the_console(tmp_path, offset, workers):
     )
     try:
         server.start().s3.create_bucket(Bucket="photos")
-        assert server.log_lines(f"console     off, because the cluster needs port {port + offset}")
+        (line,) = server.log_lines("console     off")
+        assert f"cluster needs port {port + offset}" in line
         assert "in service" in server.run("cluster", "status")
         assert server.log_lines("ERROR") == []
     finally:

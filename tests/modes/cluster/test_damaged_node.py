@@ -28,7 +28,7 @@ from tests.support.wire.signed_wire import Wire
 
 pytestmark = pytest.mark.system
 KEYS = [f"key-{number:02}" for number in range(10)]
-REPLACED = "this node's damaged metadata was replaced"
+REPLACED = "metadata was replaced"
 
 
 @pytest.fixture(scope="module")

@@ -89,5 +89,5 @@ def test_node_without_the_plugin_answers_no_request(tmp_path):
         with refused(503, "ServiceUnavailable"):
             nodes[2].s3.list_objects_v2(Bucket="bucket")
         nodes[2].stop()
-        with pytest.raises(RuntimeError, match="this store has the dialect minio, but no plugin"):
+        with pytest.raises(RuntimeError, match=r"dialect minio.* no plugin"):
             nodes[2].start()

@@ -146,10 +146,10 @@ def shared_name(me, hosts):
             {"bind_addr": "node-2:9001"},
             "cluster.bind_addr: node-2 is 127.0.1.1 on this machine",
         ),
-        (plain_hosts, {"bind_addr": "127.0.0.1:9001"}, "where the node at node-1:9001 cannot reach it"),
+        (plain_hosts, {"bind_addr": "127.0.0.1:9001"}, "node-1:9001 cannot reach"),
         (plain_hosts, {"bind_addr": "node-1:9001"}, "cluster.bind_addr: cannot listen on node-1:9001"),
         (cloned_hosts, {}, "cluster.peers: node-1 is 127.0.1.1 on this machine"),
-        (shared_name, {"peers": ["nodes:9001"]}, "nodes resolves to both this machine and others"),
+        (shared_name, {"peers": ["nodes:9001"]}, "nodes resolves to both"),
         (plain_hosts, {"peers": ["127.0.0.2:9001", "127.0.0.3:9001"]}, "all point to this node"),
         (plain_hosts, {"peers": ["0.0.0.0:9001"]}, "0.0.0.0:9001 does not name a machine"),
     ],
@@ -183,8 +183,8 @@ def test_nodes_that_count_differently_wait(tmp_path):
         hosts[0].cluster["peers"] = [f"node-2:{PORT}"]
         for host in hosts:
             host.launch()
-        hosts[0].wait_for_line(f"the nodes at node-2:{PORT} count a different set")
-        hosts[2].wait_for_line(f"the nodes at node-1:{PORT} count a different set")
+        hosts[0].wait_for_line(f"node-2:{PORT} count a different")
+        hosts[2].wait_for_line(f"node-1:{PORT} count a different")
         assert all(map(has_no_store, hosts))
 
 

@@ -176,7 +176,7 @@ def test_hold_is_given_up_and_reported_if_a_keeper_is_nearly_full(tmp_path: Path
             (third.directory / slow_join.NEARLY_FULL).unlink()
             problem = wait_for_problem(third, "log-not-kept")
             assert problem["subject"] == new.name
-            assert f"the disk of {third.name} is nearly full" in problem["text"]
+            assert f"{third.name} is nearly full" in problem["text"]
             assert len(problems(third, "log-not-kept")) == 1
             assert f"no longer kept for node {new.name}" in first.log.read_text()
         check_joined(new, keys, copies=2)

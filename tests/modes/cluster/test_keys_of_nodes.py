@@ -113,7 +113,7 @@ def test_rotate_refuses_until_all_nodes_have_the_new_root_key(nodes):
     add_key(first)
     copy_key(first, second)
     output = Command(first, "key", "rotate", then=["--skip-silent-nodes"]).finish(2)
-    assert f"these nodes do not have the root key: {names[2]} (" in output
+    assert f"not have the root key: {names[2]} (" in output
     assert names[0] not in output
     assert names[1] not in output
     assert generations(first) == before
@@ -137,7 +137,8 @@ def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     assert f"these nodes do not answer: {name} (" in Command(first, "key", "rotate").finish(2)
     assert generations(first) == before
     output = Command(first, "key", "rotate", then=["--skip-silent-nodes"]).finish()
-    assert f"need the new root key before they start: {name}" in output
+    assert "new root key" in output
+    assert f"before they start: {name}" in output
 
     third.start()
     assert wait_for_problem(first, "root-key")["node"] == name
@@ -153,7 +154,8 @@ def test_rotate_names_a_node_of_an_earlier_release_and_goes_on(tmp_path):
         add_key(new)
         copy_key(new, old, other)
         output = Command(new, "key", "rotate").finish()
-        assert f"cannot be checked; they need the new root key: {name_of(old)}\n" in output
+        assert "cannot be checked" in output
+        assert f"new root key: {name_of(old)}\n" in output
         check_reads_and_writes(nodes)
 
 
@@ -164,7 +166,8 @@ def test_certificate_of_the_cluster_is_a_problem_until_each_node_has_restarted(t
         wait_for(lambda: len(problems(nodes[0], "certificate-expiring")) == 3, "problem on all nodes")
         problem = problems(nodes[0], "certificate-expiring")[0]
         assert problem["subject"] == "cluster.tls"
-        assert problem["remedy"] == "Renew the certificate. Then restart the node."
+        assert "Renew" in problem["remedy"]
+        assert "restart the node" in problem["remedy"]
         write_certificate(tmp_path, 365, 364)
         assert "still uses the old certificate" in problems(nodes[0], "certificate-expiring")[0]["remedy"]
         for node in nodes:

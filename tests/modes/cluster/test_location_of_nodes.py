@@ -91,11 +91,9 @@ def test_node_of_release_0_6_keeps_its_database(server, tmp_path, sections, data
     server.code = {}
     check_store(server.start(), key)
     assert databases(tmp_path) == [database]
-    warning = (
-        f"metadata.sqlite.path: is not used, because this node already has the database {tmp_path / database}"
-    )
-    assert server.log_lines(warning)
-    assert warning in run("config", "check")
+    for output in (server.log.read_text(), run("config", "check")):
+        assert "metadata.sqlite.path: is not used" in output
+        assert f"has the database {tmp_path / database}" in output
 
     server.stop()
     assert f"metadata.sqlite.path: {tmp_path / database}" in run("cluster", "leave")

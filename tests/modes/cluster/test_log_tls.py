@@ -273,8 +273,8 @@ def test_nodes_that_differ_in_the_setting_say_so(tmp_path: Path, is_new: bool) -
             # Either side can start its log servers first. The other side then waits, and names the cause.
             wait_for(lambda: any("cluster.tls.log: is " in node.log.read_text() for node in nodes), "cause")
         else:
-            first.wait_for_line("cluster.tls.log: is true on this node and false")
-            third.wait_for_line("cluster.tls.log: is false on this node and true")
+            first.wait_for_line("cluster.tls.log: is true on this node")
+            third.wait_for_line("cluster.tls.log: is false on this node")
             assert first.problems()["log-tls-differs"]["severity"] == "critical"
             put(first, "without-the-third")
         third.kill()

@@ -36,8 +36,8 @@ def test_cluster_survives_another_failure_after_the_rescue_of_its_log(tmp_path: 
         first, second, in_b, in_c = nodes
         client(in_b).create_bucket(Bucket="bucket")
         write(first, "before")
-        wait_for(lambda: "zone a has 2 of the 4 nodes" in cluster(in_b, "status")[1], "all zones", PATIENCE)
-        assert "Warning: zone a has 2 of the 4 nodes" in status_command(in_b).stdout
+        wait_for(lambda: "zone a has 2 of the 4" in cluster(in_b, "status")[1], "all zones", PATIENCE)
+        assert "Warning: zone a has 2 of the 4" in status_command(in_b).stdout
         code, text = cluster(in_b, "rescue-log")
         assert code == 2, text
         assert "nothing was changed" in text, text

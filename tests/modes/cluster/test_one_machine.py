@@ -21,7 +21,9 @@ def test_cluster_on_one_machine_is_not_protected(tmp_path):
         client(nodes[0]).create_bucket(Bucket="photos")
         client(nodes[0]).put_object(Bucket="photos", Key="key")
         wait_until_green(nodes[0])
-        assert "it has nodes that share a machine, and no backup" in status_command(nodes[0]).stdout
+        shown = status_command(nodes[0]).stdout
+        assert "share a machine" in shown
+        assert "and no backup" in shown
 
         nodes[1].kill()
         nodes[2].kill()

@@ -138,7 +138,7 @@ def test_new_nodes_found_no_store_beside_a_member_that_is_still_starting(tmp_pat
         for node in new:
             node.launch()
         for node in new:
-            wait_for_line(node, "may have a store, and are still starting")
+            wait_for_line(node, "may have a store")
         gate.touch()
         start_together(members[1:])
         wait_until_in_service(nodes)

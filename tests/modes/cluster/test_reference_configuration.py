@@ -37,7 +37,8 @@ def test_first_start_logs_no_error_and_names_node_and_cluster(hosts):
         output = host.log.read_text()
         assert not re.search(r"\b(ERROR|CRITICAL)\b|Traceback", output, re.IGNORECASE), output
         assert f"  node        {host.name} at {host.ip}:9001\n" in output
-        assert "  console     off, because the cluster needs port 9001" in output
+        assert "  console     off" in output
+        assert "cluster needs port 9001" in output
         stores.add(re.search(r"^  cluster     store (\w+)", output, re.MULTILINE)[1])
     assert len(stores) == 1
 

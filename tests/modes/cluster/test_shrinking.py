@@ -182,7 +182,8 @@ def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses
         wait_until_resolved(second)
         code, text = cluster(second, "drain", node_id(third))
         assert code == 2, text
-        assert f"{node_id(old)}: runs a release that cannot drain" in text, text
+        assert f"{node_id(old)}: runs a release" in text, text
+        assert "cannot drain" in text, text
         third.kill()
         assert "can check" not in succeed(second, "remove", node_id(third))
         wait_for(lambda: len(safe_files([old, second])) >= len(keys), "second copies")

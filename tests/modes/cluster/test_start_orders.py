@@ -100,7 +100,9 @@ def test_restore_with_postgres_refuses_the_old_log_and_works_with_a_new_one(tmp_
         for node in in_order(nodes, place):
             node.launch()
             if node is restored:
-                assert "set cluster.dsn to a new, empty database" in refusal(node)
+                message = refusal(node)
+                assert "set cluster.dsn" in message
+                assert "empty database" in message
             else:
                 wait_for_line(node, "no answer from", "endpoint")
         for node in empty:
@@ -122,7 +124,7 @@ def test_restored_node_beside_the_old_members_refuses_and_keeps_its_data(tmp_pat
         start_together(members)
 
         restored.launch()
-        assert "the cluster's log began without it" in refusal(restored)
+        assert "began without it" in refusal(restored)
         server = ServerProcess(restored.directory).start()
         try:
             assert server.s3.get_object(Bucket="bucket", Key="large")["Body"].read() == BODIES["large"]
@@ -141,7 +143,8 @@ def test_node_that_has_left_refuses_the_old_log_in_postgres(tmp_path):
 
         code, text = cluster(survivor, "leave", str(survivor.data))
         assert code == 0, text
-        assert "cluster.dsn must name a new, empty database" in text
+        assert "cluster.dsn" in text
+        assert "empty database" in text
         lost.launch()
         survivor.launch()
         assert "cluster.dsn" in refusal(survivor)

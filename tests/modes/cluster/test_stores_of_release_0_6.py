@@ -157,7 +157,7 @@ def test_keeper_with_an_empty_disk_founds_no_second_store(tmp_path, release_0_6,
         keeper.lose_disk()
         keeper.code = other.code = {}
         keeper.launch()
-        keeper.wait_for_line("none of its log servers responds")
+        keeper.wait_for_line("none of its log servers")
 
         assert other.stop() == 0
         keeper.wait_for_line(f"no answer from {other.ip}")

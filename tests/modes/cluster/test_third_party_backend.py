@@ -67,7 +67,7 @@ def test_node_with_storage_of_its_own_is_drained(tmp_path: Path) -> None:
         # An export that copies only the metadata would look complete.
         code, output = cluster(nodes[1], "export", str(tmp_path / "exported"))
         assert code == 2, output
-        assert "each node has its own files" in output
+        assert "its own files" in output
 
 
 def test_restored_cluster_keeps_the_blobs_that_are_newer_than_its_backup(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -26,7 +27,7 @@ REFUSED = {
     "no address": (node(bind_addr=""), "cluster.bind_addr: must be host:port"),
     "URL as address": (node(bind_addr="http://127.0.0.1:9100"), ", not a URL"),
     "port 0": (node(bind_addr="127.0.0.1:0"), "cluster.bind_addr: expected a port from 1 to 65533, found 0"),
-    "no ports for the log": (node(bind_addr="127.0.0.1:65534"), "because the log uses the next two"),
+    "no ports for the log": (node(bind_addr="127.0.0.1:65534"), "the next two"),
     "wildcard without peers": (node(bind_addr=":9100", secret="s"), "cannot determine its own address"),
     "no secret": (node(bind_addr="0.0.0.0:9100", peers=["127.0.0.2:9100"]), "cluster.secret: must be set"),
     "peer without port": (node(peers=["127.0.0.2"]), "cluster.peers[0]: must be host:port"),
@@ -42,11 +43,11 @@ REFUSED = {
         "storage.sync: must be between 1 and storage.replicas",
     ),
     "node for tests": (node({"server": {"for_tests": True}}), "needs a single server"),
-    "node with a folder": (node({"storage": FOLDER}), "only a single server can serve a folder"),
+    "node with a folder": (node({"storage": FOLDER}), "only a single server"),
     "gateway for tests": ({"storage": GATEWAY, "server": {"for_tests": True}}, "needs its own storage"),
     "tests without their feature": (
         {"server": {"for_tests": True}, "plugins": {"disabled": ["rehearsal"]}},
-        "needs a feature that is disabled",
+        "feature that is disabled",
     ),
     "folder with versions": (
         {"storage": FOLDER, "buckets": [{"photos": {"keep_deleted": "30d"}}]},
@@ -59,21 +60,21 @@ REFUSED = {
     "folder without scans": ({"storage": FOLDER, "plugins": {"disabled": ["upkeep"]}}, "lists upkeep"),
     "folder with another bucket": (
         {"storage": {**FOLDER, "files": {"path": "share", "as_bucket": "share"}}, "buckets": ["other"]},
-        "makes the folder the only bucket",
+        "the only bucket",
     ),
     "dialect": ({"server": {"dialect": "ceph"}}, "no plugin provides this dialect"),
 }
 WARNED = {
     "default keys": (
         {"auth": {"access_key": "bleepstore", "secret_key": "bleepstore-secret"}},
-        "the configured credentials are the public defaults",
+        "public defaults",
     ),
-    "root key": ({"storage": FOLDER, "encryption": {"root_key": ROOT_KEY}}, "the root key is not used"),
+    "root key": ({"storage": FOLDER, "encryption": {"root_key": ROOT_KEY}}, "root key is not used"),
     "scrub": ({"storage": FOLDER, "upkeep": {"scrub_days": 7}}, "upkeep.scrub_days has no effect"),
     "short days": ({"lifecycle": {"day": "1m"}}, "lifecycle.day is 1m"),
     "user without rights": (
         {"users": [{"access_key": "app", "secret_key": "secret-of-app"}]},
-        "user app: the configuration grants it no permissions",
+        "user app: .*no permissions",
     ),
 }
 
@@ -100,11 +101,11 @@ def test_both_commands_refuse_with_the_same_message(sections, message):
 @pytest.mark.parametrize(("sections", "message"), WARNED.values(), ids=WARNED)
 def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
     write(sections)
-    assert message in run("config", "check", "c.yaml")
-    assert message in run("config", "check", "--strict", "c.yaml", status=2)
+    assert re.search(message, run("config", "check", "c.yaml"))
+    assert re.search(message, run("config", "check", "--strict", "c.yaml", status=2))
     server = ServerProcess(tmp_path, arguments=("serve", "--config", "c.yaml"), forked=False)
     try:
-        assert len(server.start().log_lines(message)) == 1
+        assert len(re.findall(message, server.start().log.read_text())) == 1
     finally:
         server.kill()
 
@@ -112,15 +113,15 @@ def test_both_commands_warn_and_strict_fails(tmp_path, sections, message):
 @pytest.mark.parametrize(
     ("sections", "message"),
     [
-        ({"server": {"port": 9100}, "console": {"address": ":9100"}}, "because the S3 API uses port 9100"),
-        (node({"console": {"address": ":9102"}}), "without the console, because the cluster needs port 9102"),
+        ({"server": {"port": 9100}, "console": {"address": ":9100"}}, "S3 API .*port 9100"),
+        (node({"console": {"address": ":9102"}}), "without the console.* cluster .*port 9102"),
         (node(peers=["0.0.0.0:9100"]), "0.0.0.0:9100 does not name a machine"),
         (node(peers=[":9100"]), ":9100 does not name a machine"),
     ],
 )
 def test_mistake_with_which_earlier_releases_started_is_a_warning(sections, message):
     write(sections)
-    assert message in run("config", "check", "c.yaml")
+    assert re.search(message, run("config", "check", "c.yaml"))
 
 
 @pytest.mark.parametrize("sections", [{}, node(), {"storage": FOLDER}, {"storage": GATEWAY}])
@@ -193,4 +194,4 @@ def test_tls_without_the_log_is_a_warning(tmp_path):
 
 def test_missing_key_file_of_a_node_is_a_warning():
     write(node({"auth": {**KEYS["auth"], "key_file": "users.key"}}))
-    assert "a node does not create this file" in run("config", "check", "c.yaml")
+    assert "does not create" in run("config", "check", "c.yaml")

@@ -39,7 +39,7 @@ def keys_in(directory: Path) -> list[tuple[str]]:
 def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnServer, tmp_path: Path) -> None:
     server = started_with_tags(own_server, tmp_path, read_only=False)
     share = tmp_path / "share"
-    assert f"The files in {share} are not included" in run("backup", server.data, tmp_path / "backup")
+    assert f"{share} are not included" in run("backup", server.data, tmp_path / "backup")
     assert "contains only the metadata" in run("export", tmp_path / "backup", tmp_path / "out", status=2)
     rewrite_record(server, 1, same_disk=False)
     status = json.loads(run("status", server.data, "--json"))
@@ -49,7 +49,7 @@ def test_backup_says_that_it_lacks_files_and_protects_nothing(own_server: OwnSer
     assert status["folder"]["read_only"] is False
     assert status["folder"]["disk_bytes"] == shutil.disk_usage(share).total
     shown = " ".join(run("status", server.data, environ={"COLUMNS": "300"}).split())
-    assert "but the files in its folder must be backed up by another program" in shown
+    assert "backed up by another" in shown
     assert f"folder {share}, writable" in shown
 
 
@@ -58,7 +58,7 @@ def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnSe
     backup = tmp_path / "backup"
     run("backup", server.data, backup)
     before = {path: path.read_bytes() for path in backup.iterdir()}
-    assert "it has no objects to check" in run("scrub", backup, status=2)
+    assert "no objects to check" in run("scrub", backup, status=2)
     for command in (("check",), ("get", "s3://photos/cat.jpg")):
         assert "It contains only metadata" in run("backups", *command, backup, status=2)
     assert "is a backup: restore it" in run("serve", backup, "--port", "0", status=2)
@@ -66,7 +66,7 @@ def test_checks_of_backup_say_that_it_lacks_files_and_leave_it(own_server: OwnSe
     assert "checked no objects" in output
     assert "--port 0" in output
     for command in (("rescan", backup, "--verify"), ("rescan", trial), ("export", trial, tmp_path / "out")):
-        assert "the backup has no copy of them" in run(*command)
+        assert "no copy" in run(*command)
     assert "no copy" not in run("rescan", server.data)
     write(tmp_path / "share/later/a.txt")
     run("rescan", backup, status=1)

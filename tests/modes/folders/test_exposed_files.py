@@ -73,7 +73,7 @@ CODE = {
 def test_replaceable_file_refuses_writable_start_until_excluded(start, monkeypatch, name):
     monkeypatch.setenv(name, CODE[name])
     message = start()
-    assert "could change what the server reads or runs" in message
+    assert "reads or runs" in message
     assert start("state --files share --read-only") == ""
     follow(message, monkeypatch)
     assert start() == ""

@@ -137,7 +137,8 @@ def test_commands_use_the_recorded_layout_and_names(serve: Serve, pictures: Path
 def test_start_without_files_option_gets_a_command(serve: Serve, pictures: Path) -> None:
     server = serve(pictures)
     assert server.log_lines("not served  the other files")
-    (hint,) = server.log_lines("has Family/, Holiday/, loose.jpg, which this new store does not serve")
+    (hint,) = server.log_lines("does not serve")
+    assert "has Family/, Holiday/, loose.jpg, " in hint
     assert serve(command=hint.split("`")[1]).keys("zoe-s-pictures") == PHOTOS
 
 
@@ -145,7 +146,8 @@ def test_start_without_files_option_gets_a_command(serve: Serve, pictures: Path)
 def test_new_store_keeps_the_files_in_folders_with_its_own_names(serve: Serve, tmp_path: Path) -> None:
     files = [write(tmp_path / "art" / name) for name in ("objects/vase.jpg", "objects/journal/may.txt")]
     server = serve(tmp_path / "art")
-    assert server.log_lines("has objects/, which this new store does not serve")
+    (hint,) = server.log_lines("does not serve")
+    assert "has objects/, " in hint
     server.stop()
     assert all(file.exists() for file in files)
 

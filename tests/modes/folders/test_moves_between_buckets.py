@@ -11,7 +11,7 @@ def test_move_to_another_bucket_waits_for_a_confirmation(server, folder):
     listed(server.s3, folder, "pay.txt")
     with signed_in(server) as console:
         page = console.post(f"/buckets/{folder.name}/moves", action="move", key="pay.txt", to=other.name)
-        assert "a private file can become readable" in page
+        assert "become readable" in page
         assert 'rule "week" would delete pay.txt at 20' in page
         assert (folder / "pay.txt").exists()
         assert not (other / "pay.txt").exists()

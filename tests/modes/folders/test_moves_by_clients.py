@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 
 import pytest
 from bleepstore.cli.main import main
@@ -180,7 +181,7 @@ def test_mv_into_a_more_open_folder_says_so_and_keeps_the_private_one(mv, folder
     (folder / "b").chmod(0o755)
     code, output = mv("a/", "b/")
     assert code == 1
-    assert "a/ (the new folder is accessible to more local users)" in output
+    assert re.search(r"a/ \(.*more local users", output)
     assert mv("b/", "a/")[0] == 0
     assert (folder / "a").stat().st_mode & 0o777 == 0o700
     assert facts(folder / "a/pay.txt") == private

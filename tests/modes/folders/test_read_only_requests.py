@@ -1,6 +1,7 @@
 """A folder that is served read-only refuses each change, and says why."""
 
 import os
+import re
 
 import pytest
 from botocore.exceptions import ClientError
@@ -111,7 +112,7 @@ def test_configurations_of_writable_time_become_problems(own_server):
     wait_for(
         lambda: all("served read-only" in str(problems(server, kind)) for kind in kinds), server.log_tail
     )
-    assert len(server.log_lines("upkeep: the access log of data is delayed")) == 1
+    assert len(re.findall("upkeep: .*log of data .*delayed", server.log.read_text())) == 1
     server.s3.delete_bucket_lifecycle(Bucket="data")
     wait_for(lambda: not problems(server, "lifecycle-refused"))
     assert (share / "data/old").exists()

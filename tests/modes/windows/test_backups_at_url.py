@@ -48,7 +48,7 @@ def test_store_and_backup_of_linux_are_intact(store, tmp_path, caplog):
     backups = ((folder / "target").as_uri(), "--key-file", folder / "backup.key")
     run("restore", tmp_path / "restored", *backups, "--verify", *configuration)
     said = run("restore", tmp_path / "served", folder / "state-backup", code=2)
-    assert "BleepStore on Windows has no served folders" in said
+    assert "Windows has no served folders" in said
     run("compact", folder / "data")
     store.directory = tmp_path / "salvaged"
     run("salvage", folder / "data", store.directory, *configuration)

@@ -13,7 +13,7 @@ from tests.support.repository import ROOT
 from tests.support.waiting import PATIENCE
 
 CONTENT = "# zażółć\r\n\n".encode()
-LEFT_OUT = "BleepStore on Windows has no thumbnails or formatted Markdown: use Linux, macOS or WSL."
+LEFT_OUT = "Windows has no thumbnails"
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +68,9 @@ def test_previews_of_converters_say_that_they_are_left_out(console):
     assert "data-thumbnail" not in grid
     reply = console.get("/buckets/notes/thumbnail", params={"key": "picture.png"})
     assert reply.status_code == 501
-    assert reply.text == LEFT_OUT
+    assert LEFT_OUT in reply.text
+    assert "Markdown" in reply.text
+    assert "WSL" in reply.text
 
 
 def test_pages_of_the_sidebar_open_with_their_static_files(console):

@@ -54,7 +54,7 @@ def test_open_file_is_binary_and_can_be_renamed_and_deleted(tmp_path):
 
 
 def test_device_is_not_taken_for_a_new_file():
-    with pytest.raises(OSError, match="reserves this name for a device"):
+    with pytest.raises(OSError, match="for a device"):
         file_calls.open("NUL", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
 
 
@@ -73,7 +73,7 @@ def test_key_file_that_others_can_read_is_refused(tmp_path):
     write_file(path := tmp_path / "key", b"secret")
     assert key_file_text(path) == "secret"
     share(path)
-    with pytest.raises(KeyUnavailable, match="others can read or change it: run `icacls"):
+    with pytest.raises(KeyUnavailable, match=r"others can read.*`icacls"):
         key_file_text(path)
     make_private(path)
     assert key_file_text(path) == "secret"

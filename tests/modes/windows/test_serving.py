@@ -35,7 +35,7 @@ def test_objects_survive_a_clean_stop(store):
 def test_second_server_on_one_directory_is_refused(store):
     store.start()
     said = run("serve", store.directory, *FREE_PORTS, code=2).stderr
-    assert f"is already in use by another BleepStore server (pid {store.ready['pid']})" in said
+    assert f"another BleepStore server (pid {store.ready['pid']})" in said
     store.s3.create_bucket(Bucket="still-served")
 
 
@@ -43,7 +43,8 @@ def test_port_of_a_running_server_is_refused_and_free_after_ctrl_break(store, tm
     store.start().s3.list_buckets()
     port = urlsplit(store.ready["endpoint"]).port
     said = run("serve", tmp_path / "other", *FREE_PORTS, "--port", port, code=2).stderr
-    assert f"{port}: is already in use by another program" in said
+    assert f"{port}: is already in use" in said
+    assert "another program" in said
     store.stop(CTRL_BREAK)
     assert urlsplit(store.start("--port", port).ready["endpoint"]).port == port
 

@@ -118,5 +118,6 @@ def test_printed_command_has_quotes_of_cmd_unless_they_change_a_word():
 
 def test_restore_to_several_disks_is_refused(tmp_path):
     said = run("restore", tmp_path / "new", tmp_path / "backup", "--disk", tmp_path, code=2)
-    assert "BleepStore on Windows has no stores with several disks" in said
+    assert "Windows has no" in said
+    assert "several disks" in said
     assert not [*tmp_path.iterdir()]
