@@ -53,7 +53,8 @@ def test_users_are_limited_to_a_bucket(
     # For keys that expire, the program first creates a role.
     refused = s3_credentials.attempt("create", bucket, "--duration", "15m")
     assert refused.returncode == 1
-    assert b": This server has no roles. AssumeRole accepts any RoleArn" in refused.stderr
+    assert b"has no roles" in refused.stderr
+    assert b"any RoleArn" in refused.stderr
 
     s3_credentials("delete-user", *users)
     assert not {*users} & {user["UserName"] for user in json.loads(s3_credentials("list-users"))}

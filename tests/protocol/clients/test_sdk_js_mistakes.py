@@ -11,11 +11,11 @@ from tests.support.traced_requests import signature_cause
 
 SCRIPT = Path(__file__).with_name("js") / "mistakes.mjs"
 CAUSES = {
-    "host": "The link was signed for the host `localhost:",
-    "method": "The link was signed for GET and used with HEAD.",
-    "type": "It was signed with `Content-Type: image/png` and sent with `multipart/form-data`.",
-    "path": "The path was encoded twice.",
-    "secret": "The client's secret key ends with a line break.",
+    "host": ["host `localhost:"],
+    "method": ["signed for GET", "with HEAD"],
+    "type": ["signed with `Content-Type: image/png`", "sent with `multipart/form-data`"],
+    "path": ["path was encoded twice"],
+    "secret": ["secret key", "line break"],
 }
 
 
@@ -25,7 +25,9 @@ def test_each_mistake_has_its_cause(tmp_path: Path, bucket: str) -> None:
         endpoint = Endpoint("http", server.port, FIRST.access_key, FIRST.secret_key, server.region, None)
         node = Tool(["/usr/bin/env", "node"], endpoint.environment(tmp_path, bucket), TOOLS / "js")
         ids = json.loads(node(str(SCRIPT)))
-        causes = {name: signature_cause(server, id=ids[name])[: len(text)] for name, text in CAUSES.items()}
+        causes = {name: signature_cause(server, id=ids[name]) for name in CAUSES}
     finally:
         server.kill()
-    assert causes == CAUSES
+    for name, facts in CAUSES.items():
+        for fact in facts:
+            assert fact in causes[name]

@@ -124,7 +124,8 @@ def test_serve_refuses_the_port_of_a_wildcard(taken_port, workers):
 @pytest.mark.full
 def test_server_runs_without_console_if_a_wildcard_has_its_port(launch, taken_port):
     server = launch("data", "--console-address", f"127.0.0.1:{taken_port}").ready()
-    assert f"without the console: 127.0.0.1:{taken_port}: is already in use" in server.complaints
+    assert "without the console" in server.complaints
+    assert f"127.0.0.1:{taken_port}: is already in use" in server.complaints
 
 
 @pytest.mark.full

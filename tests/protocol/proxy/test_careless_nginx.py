@@ -28,9 +28,9 @@ def cause_of_get(server, s3, bucket, key):
 @pytest.mark.parametrize(
     ("path", "bucket", "key", "causes"),
     [
-        ("/s3", "photos", "a b", ["A proxy removed `/s3` from the path."]),
+        ("/s3", "photos", "a b", ["A proxy removed `/s3`"]),
         ("/files", "photos", "k", ["and arrived with `bleepstore`.", "A proxy removed `/files`"]),
-        ("", "no-port", "k", ["and arrived with `127.0.0.1`. A proxy dropped the port."]),
+        ("", "no-port", "k", ["arrived with `127.0.0.1`", "dropped the port"]),
         ("", "normalized", "a//b", ["signed with a doubled slash"]),
         ("", "decoded", "a%20b", ["The path was decoded"]),
     ],

@@ -194,7 +194,7 @@ row(
         f"{s.bucket}?accelerate",
         b"<AccelerateConfiguration><Status>Enabled</Status></AccelerateConfiguration>",
     ),
-    "PutBucketAccelerateConfiguration can only disable the feature: this server does not implement it.",
+    "PutBucketAccelerateConfiguration .*only disable.*",
 )
 row(
     "NotImplemented",

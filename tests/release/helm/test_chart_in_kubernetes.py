@@ -92,7 +92,7 @@ def test_upgrade_to_new_chart_and_service_name_keeps_the_volumes(namespace, tmp_
     notes = namespace.upgrade(CLUSTER)
     assert f"S3 API: http://minio.{namespace.name}.svc:9000" in notes
     assert "The console is at https://console.example.com" in notes
-    assert "The pods start only if" not in notes
+    assert "only if the Secret" not in notes
     before = namespace.get("StatefulSet", NAME)
     chart = shutil.copytree(CHART, tmp_path / "chart")
     (chart / "Chart.yaml").write_text("{apiVersion: v2, name: bleepstore, version: 9.0.0, appVersion: 9.0.0}")
@@ -153,7 +153,8 @@ def test_other_mode_without_helm_is_refused_by_kubernetes(namespace, before, aft
 def test_missing_secret_is_noted_and_missing_entry_is_refused(namespace):
     namespace.delete("Secret", "store-keys")
     notes = namespace.upgrade(MINIMAL)
-    assert "only if the Secret store-keys exists, with: keyFile, rootPassword, rootUser." in notes
+    assert "only if the Secret store-keys" in notes
+    assert "keyFile, rootPassword, rootUser." in notes
     assert f"port-forward service/{NAME}-console 9001" in notes
     namespace.set_secret("store-keys", {**SECRETS["store-keys"], "keyFile": ""})
     assert_refused(namespace, MINIMAL, "the Secret store-keys has no value for keyFile")

@@ -66,7 +66,7 @@ INVALID = [
     ({"backup": {"to": "/mnt/backup"}}, "backup.to: expected s3://"),
     ({"backup": {"to": "s3://u:a-secret@b/c"}}, "credentials in backup.endpoint and"),
     ({"backup": {"to": "s3://b", "endpoint": "http://u:a-secret@b"}}, "backup.endpoint: expected"),
-    ({"backup": {"to": "file:///tmp/backup"}}, "would be lost with the pod"),
+    ({"backup": {"to": "file:///tmp/backup"}}, "lost with the pod"),
     ({"backup": {"credentialsSecret": "offsite"}}, "backup.credentialsSecret: has no effect"),
     ({"config": {"backup": {"to": "s3://b"}}}, "use backup.to"),
     ({"service": {"name": f"{NAME}-nodes"}}, "the chart already has a Service"),

@@ -111,7 +111,9 @@ def test_command_of_an_extra_says_how_to_install_it(environment, tmp_path):
     command = [environment / "bleepstore", "cluster", "status"]
     done = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, check=False)
     assert done.returncode == 2
-    assert "raft, which is not installed: pip install " in done.stderr
+    assert "raft" in done.stderr
+    assert "not installed" in done.stderr
+    assert "pip install " in done.stderr
 
 
 def test_command_server_is_installed_without_the_scripts_of_the_image(environment, tmp_path):

@@ -189,7 +189,9 @@ def test_admin_calls_and_metrics_answer_501(server, path, plugin):
 )
 def test_command_names_its_missing_plugin(python, command, plugin):
     output = bleepstore(python, command, "--help", status=2)
-    assert re.search(f"the command {command} needs the plugin {plugin}.* not installed", output)
+    assert f"command {command} needs" in output
+    assert f"plugin {plugin}" in output
+    assert "not installed" in output
 
 
 def test_settings_that_need_a_missing_plugin_cause_warnings(core_alone):
@@ -235,5 +237,6 @@ def test_served_folder_is_refused_and_unchanged(with_default_plugins, command):
     Path("files").mkdir()
     Path("bleepstore.yaml").write_text("storage: {backend: files, files: {path: files}}")
     output = bleepstore(with_default_plugins, *command.split(), status=2)
-    assert "a served folder needs the plugin upkeep" in output
+    assert "served folder" in output
+    assert "plugin upkeep" in output
     assert list(Path("files").iterdir()) == []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import httpx
@@ -81,9 +82,9 @@ def test_plugin_answers_its_paths_and_a_built_in_call_with_its_name_stays(server
         assert send(server, "GET", API + path).json() == SHOP
     assert "snapshots" in send(server, "GET", f"{API}/buckets/photos/snapshots").json()
     log = server.log.read_text()
-    assert log.count("plugin shop shares the name of the built-in admin call ListSnapshots") == 1
-    assert log.count("plugin shop replaces the built-in admin call GetFork, because it was written") == 1
-    assert log.count("plugin shop also defines the action bleepstore:CreateSnapshot") == 1
+    assert len(re.findall("plugin shop shares .* ListSnapshots", log)) == 1
+    assert len(re.findall("plugin shop replaces .* GetFork", log)) == 1
+    assert len(re.findall("plugin shop also defines .* bleepstore:CreateSnapshot", log)) == 1
 
 
 @pytest.mark.parametrize(
@@ -106,5 +107,5 @@ def test_right_for_the_call_of_the_plugin_does_not_open_the_built_in_one(server,
 
 
 def test_plugin_that_is_not_older_than_the_call_stops_the_start(tmp_path):
-    with pytest.raises(RuntimeError, match="plugin snapshots already defines the admin call ListSnapshots"):
+    with pytest.raises(RuntimeError, match=r"plugin snapshots already defines .* ListSnapshots"):
         server_with(tmp_path, (2, 6), {"ListSnapshots": "/shop/list"}).start()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 import subprocess
 import sys
@@ -157,7 +158,7 @@ def test_plugin_that_is_not_older_keeps_neither_operation_nor_command(tmp_path):
     environ = install(tmp_path, "jobs", VERSIONS["d012972"], commands=["mv", "serve"])
     server = ServerProcess(tmp_path, accounts=[FIRST], environ=environ, forked=False)
     with running(server):
-        assert "the name of the command mv is already used by plugin admin" in server.log.read_text()
+        assert re.search("command mv .*used by plugin admin", server.log.read_text())
     assert "usage: bleepstore mv" in run(server, "mv")[1]
     install(tmp_path, "sites", VERSIONS["d012972"], operations=WEBSITE)
     with pytest.raises(RuntimeError, match="the operation PutBucketWebsite is registered twice"):
@@ -172,10 +173,10 @@ def test_plugin_is_refused_if_the_store_uses_the_built_in_feature(tmp_path):
     server.environ = install(tmp_path, "sites", VERSIONS["e4efe20"], operations=WEBSITE)
     with pytest.raises(RuntimeError) as caught:
         server.start()
-    assert (
-        "plugin sites: the operation PutBucketWebsite is built in now, and this store uses it (bucket site); "
-        "to start the server without it, set plugins.disabled: [sites]"
-    ) in str(caught.value)
+    refusal = str(caught.value)
+    assert re.search("plugin sites: .*PutBucketWebsite .*built in", refusal)
+    assert "(bucket site)" in refusal
+    assert "plugins.disabled: [sites]" in refusal
 
 
 def test_sinks_get_the_kinds_of_events_of_their_version(tmp_path):

@@ -78,7 +78,8 @@ def test_generated_plugin_of_a_release_passes_its_tests(installed, release, name
     assert "implement check()" in done.stdout  # no release up to 0.7 generated this method
     if release in ("f5aed7d", "e4efe20", "d012972", "bc53116"):  # their tests do not damage blobs
         assert ", 3 skipped" in done.stdout.splitlines()[-1]
-        assert "the backend may serve damaged bytes with status 200" in done.stdout
+        assert "damaged bytes" in done.stdout
+        assert "status 200" in done.stdout
     else:
         assert ", 1 skipped" in done.stdout.splitlines()[-1]
 

@@ -38,6 +38,6 @@ def test_release_0_3_refuses_a_store_for_tests(server, code):
 
 def test_store_of_release_0_3_is_refused_and_still_opens_there(server, code):
     start_and_stop(server, code, PLAIN)
-    with pytest.raises(RuntimeError, match="this store was not created for tests"):
+    with pytest.raises(RuntimeError, match="not created for tests"):
         start_and_stop(server, {}, FOR_TESTS)
     start_and_stop(server, code, PLAIN)

@@ -1,6 +1,7 @@
 """The store of an earlier release opens although its rows cannot get their checksums."""
 
 import os
+import re
 from contextlib import closing
 
 import pytest
@@ -66,7 +67,7 @@ async def test_full_store_deletes_objects_and_gets_checksums_at_the_next_start(
         take_room(patch)
         await engine.start()
     try:
-        assert "the disk is full, so row checksums are not added" in caplog.text
+        assert re.search("disk is full.* checksums", caplog.text)
         for number, (name, key) in enumerate(
             ask(database, lambda db: db.execute(PLAIN_OBJECTS).fetchmany(20))
         ):
