@@ -165,7 +165,10 @@ async def test_commands_are_applied_in_the_order_of_their_submission(start: Any)
     watched.may_commit.set()
     _, newest, older, oldest, newer = await settled(first, *rest)
 
-    assert [oldest.seq, older.seq, newer.seq, newest.seq] == [3, 4, 5, 6]
+    assert oldest.seq == 3
+    assert older.seq == 4
+    assert newer.seq == 5
+    assert newest.seq == 6
     (etag,) = watched.execute("SELECT etag FROM current WHERE key = CAST('key-1' AS BLOB)").fetchone()
     assert etag == "newest"
 
