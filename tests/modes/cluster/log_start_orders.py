@@ -173,6 +173,8 @@ def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
     with damaged_cluster(tmp_path, "cut") as named:
         intact, damaged, behind = nodes = list(named.values())
         intact.code = environment_of("d012972", tmp_path / "code")
+        for node in nodes:
+            (node.data / "metadata.db-name").unlink()  # that release cannot join a log that has a name
         start(damaged, behind)
         wait_for_result((damaged, behind))
         start(intact)
