@@ -30,9 +30,9 @@ SUITES = (
     "core/tests/s3/test_complete.py",
     "core/tests/s3/test_post_form.py",
     "core/tests/test_printing.py",
-    "plugins/metadata-raft/tests/test_internal_http.py",
-    "plugins/metadata-raft/tests/test_log_entry.py",
-    "plugins/metadata-raft/tests/test_logs.py",
+    "plugins/metadata-raft/tests/network/test_internal_http.py",
+    "plugins/metadata-raft/tests/log/test_log_entry.py",
+    "plugins/metadata-raft/tests/log/test_logs.py",
 )
 
 
