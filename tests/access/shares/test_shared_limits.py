@@ -76,7 +76,7 @@ def test_account_with_all_connections_loses_one_to_another_account(tmp_path, htt
 
 
 def test_silent_connections_are_limited_and_keep_no_account_out(tmp_path):
-    prelude = "from bleepstore.http import connection_limit\nconnection_limit.MAX_GUESTS = 4"
+    prelude = "from bleepstore.http.connections import connection_limit\nconnection_limit.MAX_GUESTS = 4"
     with (
         running(tmp_path, prelude, server={"limits": {"connections": 8}}) as (_, quiet),
         ExitStack() as stack,

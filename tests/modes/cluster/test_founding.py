@@ -201,7 +201,9 @@ def test_slow_node_with_data_defines_the_store(tmp_path, count):
     with named_hosts(tmp_path, count) as hosts:
         single_server_with_data(hosts[-1], "key")
         for host in hosts[:-1]:
-            host.prelude += "\nfrom bleepstore_metadata_raft import writer; writer.EMPTY_DELAY = 0"
+            host.prelude += (
+                "\nfrom bleepstore_metadata_raft.replication import writer; writer.EMPTY_DELAY = 0"
+            )
         hosts[-1].prelude += SLOW_PROPOSAL
         start_all(hosts)
         check_objects(hosts, "bucket", {"key": b"old"})
