@@ -35,7 +35,7 @@ def test_published_modules_may_be_imported(distribution, monkeypatch):
 
 
 def test_create_app_is_the_only_published_name_of_its_package(distribution, monkeypatch):
-    text = "from bleepstore.app import create_app\nfrom bleepstore.app import discovery\n"
+    text = "from bleepstore.app import create_app\nfrom bleepstore.app import routing\n"
     with pytest.raises(AssertionError, match=r"^not published: shop_odd.py:2 bleepstore.app\n"):
         imports(distribution, monkeypatch, text)
 
