@@ -1,20 +1,21 @@
 """The expiry of a configured key, from the settings to the sessions of the key."""
 
+import json
 from contextlib import asynccontextmanager
 
 import pytest
 from bleepstore.app import create_app
 from bleepstore.secret import Secret
-from bleepstore.settings import AccessKeySettings, IamUserSettings, MetadataSettings, Settings
+from bleepstore.settings import AccessKeySettings, IamUserSettings, MetadataSettings, PolicyDocument, Settings
 
 pytestmark = pytest.mark.anyio
 END = "2100-01-01T00:00:00Z"
 
 
 @asynccontextmanager
-async def users_with(directory, expires):
-    """The users of a server that is started with this expiry for the key ``job``."""
-    key = AccessKeySettings(access_key="job", secret_key=Secret("job-secret"), expires=expires)
+async def users_with(directory, expires="", policy=None):
+    """The users of a server that is started with this expiry and policy for the key ``job``."""
+    key = AccessKeySettings(access_key="job", secret_key=Secret("job-secret"), expires=expires, policy=policy)
     user = IamUserSettings(access_key="app", secret_key=Secret("app-secret"), keys=(key,))
     app = create_app(Settings(metadata=MetadataSettings(durability="relaxed"), users=(user,)), data=directory)
     await app.start()
@@ -38,9 +39,15 @@ async def test_key_has_its_configured_expiry(tmp_path, expires):
     assert key.expires == 4_102_444_800_000
 
 
-async def test_plugin_that_cannot_see_an_expiry_does_not_get_the_key(tmp_path):
+async def test_plugin_that_cannot_see_an_expiry_or_a_policy_does_not_get_the_key(tmp_path):
     async with users_with(tmp_path / "data", END) as users:
         assert await users.credentials("app")
+        assert await users.credentials("job") is None
+
+    statement = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "*"}
+    policy = PolicyDocument(json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
+    async with users_with(tmp_path / "data", policy=policy) as users:
+        assert await users.key("job")
         assert await users.credentials("job") is None
 
 

@@ -88,10 +88,15 @@ async def test_listener_gets_no_event_after_its_expiry(listen, clock, limit):
         await listener._authorize()
 
 
-async def test_idle_listener_is_authorized_again_after_thirty_seconds(listen, clock):
+async def test_idle_listener_is_authorized_again_after_thirty_seconds_or_a_change_of_users(listen, clock):
     """A condition on the time in a policy can end its permission, and so can a plugin."""
     listener = await listen()
     clock.now = NOW + 29_000
     assert not listener._may_have_lost_right()
     clock.now = NOW + 30_000
+    assert listener._may_have_lost_right()
+
+    await listener._authorize()
+    assert not listener._may_have_lost_right()
+    listener._x.services.metadata.iam_seq += 1
     assert listener._may_have_lost_right()

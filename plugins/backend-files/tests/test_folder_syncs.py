@@ -1,5 +1,7 @@
 """A folder's mark, a recovered rename and the files of a backup on Windows survive a power failure."""
 
+import stat
+
 import pytest
 from bleepstore.storage import Target
 from bleepstore_backend_files.backups.plain_target import MARK, PlainTarget
@@ -13,7 +15,7 @@ from .conftest import Share
 pytestmark = pytest.mark.anyio
 
 
-async def test_mark_of_a_new_store_is_durable(tmp_path, monkeypatch):
+async def test_mark_of_a_new_store_is_durable_and_readable_by_other_users(tmp_path, monkeypatch):
     share = Share(tmp_path)
     synced = SyncedFiles(monkeypatch, tmp_path)
     backend = await share.start(fresh=True)
@@ -21,6 +23,9 @@ async def test_mark_of_a_new_store_is_durable(tmp_path, monkeypatch):
     (record,) = share.state.glob("*.json")
     for path in (share.root / MARK, record):
         assert synced.read(path) == path.read_bytes()
+
+    # Another user may back up the folder.
+    assert (share.root / MARK).stat().st_mode & stat.S_IROTH
 
 
 async def test_recovery_of_a_rename_is_durable(share, monkeypatch):

@@ -112,11 +112,17 @@ async def test_read_only_folder_refuses_a_rename(share):
         await rename(share, "old", "new")
 
 
-async def test_recovery_without_a_parked_file_succeeds_in_a_read_only_folder(share):
+async def test_recovery_in_a_read_only_folder_succeeds_only_without_a_parked_file(share):
     share.write("a")
     await share.start(read_only=True)
     await share.backend.recover_rename("b/a", "b/a/b")
     assert share.names() == ["a"]
+
+    parked = renaming._parked_name("b/a", "b/a/b")
+    (share.bucket / "a").rename(share.bucket / parked)
+    with pytest.raises(ReadOnly):
+        await share.backend.recover_rename("b/a", "b/a/b")
+    assert share.names() == [parked]
 
 
 async def test_copy_between_mounts_keeps_date_mode_owner_and_headers(share, monkeypatch):

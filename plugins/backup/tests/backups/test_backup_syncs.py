@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from bleepstore.sqlite import copying
+from bleepstore_backup.blobs import sync_blob_folders
 from bleepstore_backup.kept_states import keep_state
 
 from tests.support.syncs import replace_syncs
@@ -66,7 +67,9 @@ def disk(tmp_path, monkeypatch, other_disk):
     return Disk(tmp_path, monkeypatch)
 
 
-def test_plain_backup_syncs_new_files_before_its_database_and_deletes_old_files_last(stopped, disk):
+def test_plain_backup_syncs_new_files_before_its_database_and_deletes_old_files_last(
+    stopped, disk, monkeypatch
+):
     database = stopped.folder / "metadata.db"
     old = stopped.folder / stopped.put_file("photo")
     stopped.back_up()
@@ -77,6 +80,17 @@ def test_plain_backup_syncs_new_files_before_its_database_and_deletes_old_files_
     stopped.back_up("--keep-days", 0)
     assert at_commit == [True]
     assert at_deletion == [True]
+
+    # If the folder of a new file disappears before its sync, the backup keeps its database.
+    async def lose_folder_and_sync(store):
+        lost.parent.rename(stopped.folder / "elsewhere")
+        await sync_blob_folders(store)
+
+    lost = stopped.folder / stopped.put_file("photo")
+    saved_database = database.read_bytes()
+    monkeypatch.setattr("bleepstore_backup.blobs.sync_blob_folders", lose_folder_and_sync)
+    stopped.back_up(status=2)
+    assert database.read_bytes() == saved_database
 
 
 def test_plain_backup_lets_sqlite_sync_its_database(stopped, monkeypatch):

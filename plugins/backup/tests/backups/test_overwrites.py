@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 import pytest
+from bleepstore.cli.main import main
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.testing.memory import Memory, MemoryBackend
@@ -79,11 +80,12 @@ def test_copy_is_replaced_only_with_an_intact_file(stopped):
     assert copy.read_bytes() == less_damaged[:-1]
 
 
-def test_damaged_small_object_keeps_its_intact_copy(stopped):
+def test_damaged_small_object_keeps_its_intact_copy(stopped, capsys):
     stopped.put(["note"], b"the good text")
     stopped.back_up()
     replace_in(stopped.data / "metadata.db", b"the good text", b"the gold text")
-    stopped.back_up(status=1)
+    assert main(["backup", str(stopped.data), str(stopped.folder)]) == 1
+    assert "intact copy of 1 small object" in capsys.readouterr().out
     assert stopped.restored(stopped.folder) == {"note": b"the good text"}
 
 

@@ -9,6 +9,7 @@ import pytest
 from bleepstore.problems import NodeStatus, Problem
 from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.files.member_requests import MemberRequests
+from bleepstore_metadata_raft.files.reports import file_gate
 from bleepstore_metadata_raft.files.reports.copy_problems import copy_problems
 from bleepstore_metadata_raft.files.reports.file_gate import FAULT_WAIT, SILENT_NODE_WAIT, gate_state
 from bleepstore_metadata_raft.files.reports.silent_nodes import HEALED, _with_healing_state
@@ -84,8 +85,11 @@ async def test_files_are_complete_only_if_a_current_count_lacks_none(changes, st
 @pytest.mark.parametrize(
     ("changes", "limit"), [({"fault": "timeout"}, FAULT_WAIT), ({"unreachable": 1}, SILENT_NODE_WAIT)]
 )
-async def test_stalled_fetch_ends_as_incomplete(changes, limit):
-    schedule = schedule_with(missing=1, stalled_since=monotonic() - limit, **changes)
+async def test_stalled_fetch_ends_as_incomplete(changes, limit, monkeypatch):
+    schedule = schedule_with(missing=1, stalled_since=0, **changes)
+    monkeypatch.setattr(file_gate, "monotonic", lambda: limit - 1)
+    assert await gate_state(schedule) == "fetching"
+    monkeypatch.setattr(file_gate, "monotonic", lambda: limit)
     assert await gate_state(schedule) == "incomplete"
 
 
@@ -168,3 +172,7 @@ def test_healing_is_not_complete_while_a_node_lacks_copies(kind):
     problem = Problem(kind=kind, severity="warning", text="", remedy="")
     others = [NodeStatus(node="a"), NodeStatus(node="b", problems=[problem])]
     assert not is_called_healed(others, {"a": ["c"], "b": ["c"]})
+
+    # Only the problem of the silent node gets the state of healing.
+    *answering, _ = _with_healing_state([*others, silent(MEMBERS[2])], (), {})
+    assert answering == others

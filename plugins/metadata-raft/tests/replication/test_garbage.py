@@ -1,7 +1,11 @@
 """A file stays until no node reads it, and its garbage record stays until all nodes have deleted it."""
 
+import sqlite3
+from contextlib import closing
+
 import pytest
 from bleepstore.metadata.commands import ForgetGarbage
+from bleepstore.sqlite.checksums.damaged_values import DamagedRow
 from bleepstore_metadata_raft.log.log_entry import Entry
 from bleepstore_metadata_raft.replication import garbage
 
@@ -58,13 +62,34 @@ async def test_garbage_that_this_node_reads_is_kept(store):
     assert await store.garbage() == list("abcdef")
 
 
+def remove_from_index(database, blob):
+    """Damage the index of the garbage records, so that it lacks one blob."""
+    index = "CREATE INDEX garbage_by_blob ON garbage (blob)"
+    with closing(sqlite3.connect(database)) as connection:
+        connection.executescript(f"""
+            BEGIN IMMEDIATE;
+            DROP INDEX garbage_by_blob;
+            {index} WHERE blob != '{blob}';
+            PRAGMA writable_schema = ON;
+            UPDATE sqlite_master SET sql = '{index}' WHERE name = 'garbage_by_blob';
+            COMMIT;
+        """)
+
+
 async def test_heartbeat_deletes_exactly_the_records_that_it_reports(store, memory_log):
-    _, second = await store.engine.garbage(2)
-    service = store.engine._writer.service
-    note = service._new_note("beat", at=0, applied=0, hash="", removed=second.seq)
+    _, second, third = await store.engine.garbage(3)
+    writer = store.engine._writer
+    note = writer.service._new_note("beat", at=0, applied=0, hash="", removed=second.seq)
     memory_log.append(Entry("test", 1, note=note).encode(1))
     await store.make_bucket("later")
     assert await store.garbage() == list("cde")
+
+    # A node that cannot delete the last reported record must fail, or it would differ from the others.
+    heartbeat = Entry("test", 2, note={**note, "removed": third.seq})
+    async with writer.follower.paused():
+        remove_from_index(store.engine._path, third.blob)
+        with pytest.raises(DamagedRow):
+            writer.replica.apply([(writer.replica.index + 1, heartbeat)])
 
 
 async def test_record_of_a_blob_in_shared_storage_is_deleted_at_once(store):
