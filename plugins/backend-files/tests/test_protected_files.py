@@ -135,13 +135,19 @@ async def test_recovery_removes_a_parked_name_only_if_the_object_has_another(sha
     assert share.names() == remaining
 
 
-async def test_recovery_keeps_both_files_if_the_old_name_is_taken(share):
+async def test_recovery_keeps_both_files_if_the_old_name_is_taken(share, monkeypatch):
     parked = share.write(renaming._parked_name("b/a", "b/a/b"))
     (share.bucket / "other").hardlink_to(parked)
     path = share.write("a", EDITED)
     await share.backend.recover_rename("b/a", "b/a/b")
     assert parked.exists()
     assert path.read_bytes() == EDITED
+
+    # A file with one name stays even if the file system reports the same inode number for both files.
+    (share.bucket / "other").unlink()
+    monkeypatch.setattr(os.path, "samestat", lambda first, second: True)
+    await share.backend.recover_rename("b/a", "b/a/b")
+    assert parked.exists()
 
 
 async def test_truncated_draft_is_not_published(share):

@@ -35,7 +35,7 @@ def days_left(expires):
     return round((datetime.fromisoformat(expires) - datetime.now(UTC)) / timedelta(days=1))
 
 
-def test_loss_keeps_a_state_that_a_later_loss_does_not_evict(stopped):
+def test_loss_keeps_a_state_that_a_later_loss_does_not_evict(stopped, tmp_path):
     stopped.put_file("photo")
     stopped.put("abcdefghi")
     stopped.back_up()
@@ -51,6 +51,12 @@ def test_loss_keeps_a_state_that_a_later_loss_does_not_evict(stopped):
     assert days_left(result["states"][0]["expires"]) == 30
     assert stopped.restored(first).keys() == {"photo", *"bcdefghi"}
     assert stopped.restored(result["kept"]).keys() == {*"bcdefghi"}
+
+    # A restored store that has all objects of its backup has lost nothing.
+    restored = str(tmp_path / "restored-store")
+    assert main(["restore", restored, str(stopped.folder)]) == 0
+    assert main(["backup", restored, str(stopped.folder)]) == 0
+    assert len(kept_states(stopped.folder)) == 2
 
 
 def test_only_due_states_expire_and_not_while_they_are_read(stopped):
