@@ -8,7 +8,11 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply, Services
 from bleepstore.plugin import hookimpl
 from bleepstore.s3.pipeline import Pipeline
-from bleepstore_metadata_raft.membership.clock_check import clock
+
+try:
+    from bleepstore_metadata_raft.membership.clock_check import clock
+except ImportError:  # an earlier release
+    from bleepstore_metadata_raft.clock_check import clock
 
 HEADER = "x-test-in-service"
 
