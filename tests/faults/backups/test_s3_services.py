@@ -73,7 +73,9 @@ def test_each_run_tests_the_precondition_once_and_passes_a_lock(proxy, store, lo
     store.put(MANY)
     proxy.arm(faulty_http.lost, method="PUT", target="points/")
     assert "cannot clean up" not in store.back_up()
-    assert len(precondition_tests(proxy)) == 2
+    # On a fast machine, the second run begins within a second, and must repeat its throttled request.
+    repeated = [name for name in r2.throttled if name.endswith(MARKER)]
+    assert len(precondition_tests(proxy)) - len(repeated) == 2
     assert store.objects(store.restore()) == FILES | MANY
 
 

@@ -120,9 +120,9 @@ def test_commands_refuse_a_gateway_and_a_missing_store(tmp_path):
     (tmp_path / "gateway.yaml").write_text("storage: {backend: aws, aws: {bucket: upstream}}")
     for arguments in ((), ("add", tmp_path), ("forget", tmp_path)):
         assert "there is no store" in run_command("disks", *arguments, cwd=tmp_path).stderr
-        assert (
-            "a gateway" in run_command("disks", *arguments, "--config", "gateway.yaml", cwd=tmp_path).stderr
-        )
+        refused = run_command("disks", *arguments, "--config", "gateway.yaml", cwd=tmp_path)
+        assert refused.returncode == 2
+        assert "storage.backend: is aws" in refused.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["gateway.yaml"]
 
 
