@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import argparse
 import hashlib
+import json
 import os
 import re
 import shutil
@@ -22,9 +23,12 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
 from datetime import UTC, datetime
 from http.client import HTTPResponse
 from pathlib import Path
+from typing import NamedTuple
+from urllib.parse import urlencode
 
 from tests.performance import counted_server
 from tests.support.accounts import FIRST
@@ -34,16 +38,37 @@ from tests.support.repository import ROOT
 from tests.support.waiting import wait_for
 from tests.support.wire.sigv4_by_hand import Signer
 
+
+class Case(NamedTuple):
+    """A request. ``{key}`` in its target is replaced."""
+
+    method: str
+    target: str
+    body: bytes = b""
+    signer: str = "root"
+    """A key of ``CountedServer.signers``."""
+    is_presigned: bool = False
+
+
 CASES = {
-    "PUT": ("PUT", "/bucket/{key}", b"x" * 1000),
-    "GET": ("GET", "/bucket/{key}", b""),
-    "HEAD": ("HEAD", "/bucket/{key}", b""),
-    "listing": ("GET", "/bucket?list-type=2&max-keys=10&prefix={key:.8}", b""),
-    "overwrite": ("PUT", "/bucket/{key}", b"y" * 1000),
-    "DELETE": ("DELETE", "/bucket/{key}", b""),
-    "refusal": ("GET", "/refused/{key}", b""),
+    "PUT": Case("PUT", "/bucket/{key}", b"x" * 1000),
+    "GET": Case("GET", "/bucket/{key}"),
+    "HEAD": Case("HEAD", "/bucket/{key}"),
+    "presigned GET": Case("GET", "/bucket/{key}", is_presigned=True),
+    "GET by a user": Case("GET", "/bucket/{key}", signer="user"),
+    "listing": Case("GET", "/bucket?list-type=2&max-keys=10&prefix={key:.8}"),  # ten keys
+    "overwrite": Case("PUT", "/bucket/{key}", b"y" * 1000),
+    "DELETE": Case("DELETE", "/bucket/{key}"),
+    "refusal": Case("GET", "/refused/{key}", signer="wrong"),
 }
-"""Method, target and body. A listing has ten keys. The bucket ``refused`` gets wrong signatures."""
+USER_POLICY = {
+    "Version": "2012-10-17",
+    "Statement": [
+        {"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::bucket"},
+        {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::bucket/*"},
+    ],
+}
+HOST = "127.0.0.1"
 REQUESTS_PER_STEP = 125
 STEPS = 4
 """Each case takes one second on the clock of the server, so all have the same periodic work."""
@@ -63,23 +88,50 @@ class CountedServer:
         self._commands = commands
         self._connection = connection
         self._now = float(counted_server.EPOCH)
+        root = Signer(FIRST.access_key, FIRST.secret_key)
+        self.signers = {
+            "root": root,
+            "wrong": replace(root, secret_key="wrong"),
+            "iam": replace(root, service="iam"),
+        }
 
-    def request(self, method: str, target: str, body: bytes = b"", **headers: str) -> None:
+    def request(self, case: Case, **headers: str) -> bytes:
         """Send head and body at once to a waiting server, so that it always takes the same steps."""
-        headers |= {"Host": "127.0.0.1", **({"Content-Length": str(len(body))} if method == "PUT" else {})}
-        is_wrong = target.startswith("/refused/")
-        secret = "wrong" if is_wrong else FIRST.secret_key
-        signer = Signer(FIRST.access_key, secret)
+        method = case.method
+        target = case.target
+        signer = self.signers[case.signer]
         now = datetime.fromtimestamp(self._now, UTC)
-        signed = signer.sign(method, target, headers, hashlib.sha256(body).hexdigest(), at=now)
-        lines = "".join(f"{name}: {value}\r\n" for name, value in signed.headers.items())
+        headers["Host"] = HOST
+        if method in ("PUT", "POST"):
+            headers["Content-Length"] = str(len(case.body))
+        if case.is_presigned:
+            target = _in_order_of_crt(signer.presign(method, HOST, target, at=now))
+        else:
+            payload = hashlib.sha256(case.body).hexdigest()
+            headers = signer.sign(method, target, headers, payload, at=now).headers
+
+        lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
         wait_for(lambda: not {"R", "D"} & set(self._thread_states()), "a waiting server")
-        self._connection.sendall(f"{method} {target} HTTP/1.1\r\n{lines}\r\n".encode() + body)
+        self._connection.sendall(f"{method} {target} HTTP/1.1\r\n{lines}\r\n".encode() + case.body)
         with HTTPResponse(self._connection, method=method) as reply:
             reply.begin()
             content = reply.read()
-        if reply.status not in ((403,) if is_wrong else (200, 204)):
+        if reply.status not in ((403,) if case.signer == "wrong" else (200, 204)):
             raise RuntimeError(f"{method} {target}: {reply.status} {content!r}")
+        return content
+
+    def add_user(self) -> None:
+        """Create a user with USER_POLICY, and add its key to ``signers``."""
+        self._call_iam("CreateUser")
+        self._call_iam("PutUserPolicy", PolicyName="read", PolicyDocument=json.dumps(USER_POLICY))
+        document = self._call_iam("CreateAccessKey")
+        elements = dict(re.findall(r"<(\w+)>([^<]+)<", document))
+        self.signers["user"] = Signer(elements["AccessKeyId"], elements["SecretAccessKey"])
+
+    def _call_iam(self, action: str, **parameters: str) -> str:
+        form = urlencode({"Action": action, "Version": "2010-05-08", "UserName": "reader", **parameters})
+        headers = {"Content-Type": "application/x-www-form-urlencoded"}
+        return self.request(Case("POST", "/", form.encode(), signer="iam"), **headers).decode()
 
     def step(self) -> None:
         """Advance the clock, and wait for the work that became due."""
@@ -117,6 +169,12 @@ class CountedServer:
             return self._thread_states() == before and not {"R", "D"} & set(before)
 
         wait_for(is_idle, "an idle server")
+
+
+def _in_order_of_crt(target: str) -> str:
+    """A presigned URL as boto3 writes it if ``awscrt`` is installed: its query is not sorted."""
+    *first, expires, signed_headers, signature = target.split("&")
+    return "&".join([*first, signed_headers, expires, signature])
 
 
 @contextmanager
@@ -171,12 +229,14 @@ def measure(server: CountedServer, requests_per_step: int) -> dict[str, float]:
     """The instructions of the start, of one request of each case, and of one object in a fork."""
 
     def send(case: str, numbers: Sequence[int]) -> None:
-        method, target, body = CASES[case]
+        request = CASES[case]
         for number in numbers:
-            server.request(method, target.format(key=f"key-{number:05}"), body)
+            target = request.target.format(key=f"key-{number:05}")
+            server.request(request._replace(target=target))
 
     counts: dict[str, float] = {"start": server.count()}
-    server.request("PUT", "/bucket")
+    server.request(Case("PUT", "/bucket"))
+    server.add_user()
     for case in CASES:
         send(case, range(WARM_UP))
         for _ in range(STEPS):
@@ -192,7 +252,7 @@ def measure(server: CountedServer, requests_per_step: int) -> dict[str, float]:
     send("PUT", range(STEPS * requests_per_step))
     for name in ("first", "second"):  # the first fork imports the code, and the second one is counted
         before = server.count()
-        server.request("PUT", f"/{name}", **{"X-Tigris-Fork-Source-Bucket": "bucket"})
+        server.request(Case("PUT", f"/{name}"), **{"X-Tigris-Fork-Source-Bucket": "bucket"})
     counts["fork"] = (server.count() - before) / (STEPS * requests_per_step)
     return counts
 
@@ -232,7 +292,7 @@ def main() -> None:
         sys.exit(f"the instructions cannot be counted: {error}")
     print(f"| instructions | old: {names[0]:.8} | new: {names[1]:.8} | new / old |\n|---|--:|--:|--:|")
     for case in old:
-        print(f"| {case:12} | {old[case]:13,.0f} | {new[case]:13,.0f} | {new[case] / old[case]:9.4f} |")
+        print(f"| {case:13} | {old[case]:13,.0f} | {new[case]:13,.0f} | {new[case] / old[case]:9.4f} |")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ def test_server_answers_each_case_while_its_clock_stands_still(tmp_path, monkeyp
     with instructions.running({}, tmp_path / "server", None) as server:
         assert list(instructions.measure(server, 1)) == ROWS
         with pytest.raises(RuntimeError, match="404"):
-            server.request("GET", "/bucket/missing")
+            server.request(instructions.Case("GET", "/bucket/missing"))
 
 
 @pytest.mark.system

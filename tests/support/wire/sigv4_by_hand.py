@@ -71,10 +71,11 @@ class Signer:
     access_key: str
     secret_key: str
     region: str = "us-east-1"
+    service: str = "s3"
 
     def _key(self, day: str) -> bytes:
         key = _hmac(f"AWS4{self.secret_key}".encode(), day)
-        for part in (self.region, "s3", "aws4_request"):
+        for part in (self.region, self.service, "aws4_request"):
             key = _hmac(key, part)
         return key
 
@@ -89,7 +90,7 @@ class Signer:
     ) -> Signed:
         """Sign ``headers`` (with Host) for a raw target; ``payload`` is x-amz-content-sha256."""
         date = (at or datetime.datetime.now(datetime.UTC)).strftime("%Y%m%dT%H%M%SZ")
-        scope = f"{date[:8]}/{self.region}/s3/aws4_request"
+        scope = f"{date[:8]}/{self.region}/{self.service}/aws4_request"
         signed = {**headers, "x-amz-date": date, "x-amz-content-sha256": payload}
         lower = sorted((name.lower(), " ".join(value.split())) for name, value in signed.items())
         names = ";".join(name for name, _ in lower)
@@ -114,13 +115,14 @@ class Signer:
         *,
         expires: int = 3600,
         payload: str = UNSIGNED,
+        at: datetime.datetime | None = None,
         **headers: str,
     ) -> str:
         """``target`` with a signature in its query; ``headers`` are to be sent with it (``_`` is ``-``)."""
         signed = sorted([("host", host), *((n.replace("_", "-"), v) for n, v in headers.items())])
         names = ";".join(name for name, _ in signed)
-        date = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ")
-        scope = f"{date[:8]}/{self.region}/s3/aws4_request"
+        date = (at or datetime.datetime.now(datetime.UTC)).strftime("%Y%m%dT%H%M%SZ")
+        scope = f"{date[:8]}/{self.region}/{self.service}/aws4_request"
         path, _, query = target.partition("?")
         more = {
             "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
