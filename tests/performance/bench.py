@@ -34,7 +34,7 @@ def arguments(description: str | None) -> argparse.ArgumentParser:
     parser.add_argument(
         "--servers",
         nargs="*",
-        default=["bleepstore", "minio", "seaweedfs", "rclone", "moto"],
+        default=["bleepstore", "garage", "minio", "seaweedfs", "rclone", "moto"],
         help="the servers. Ratios compare the first one with the others. servers.py lists the names",
     )
     parser.add_argument(

@@ -52,7 +52,6 @@ SIZES = (
     Size("64 KB", 64 * 1024, ("PUT", "GET", "DELETE"), (1, MANY), 5_000),
     Size("1 MB", 1024**2, ("PUT", "GET", "COPY"), (MANY,), 1_000),
 )
-BODY = os.urandom(max(size.bytes for size in SIZES))
 
 
 class Keys:
@@ -75,7 +74,7 @@ def once(server: Server, operation: str, size: Size, connections: int, keys: Key
     count = int(size.rate * seconds) + connections
     if operation == "PUT":
         fresh = keys.requests("PUT", keys.new("put", count))
-        return send(server, fresh, size, connections, seconds, body=BODY[: size.bytes], finite=True)
+        return send(server, fresh, size, connections, seconds, body=os.urandom(size.bytes), finite=True)
     if operation == "LIST":
         request = keys.signer.request("GET", LISTED, {"list-type": "2", "max-keys": "1000"})
         return wrk.run(server.url, [request], connections=connections, seconds=seconds)

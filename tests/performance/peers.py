@@ -1,7 +1,7 @@
 """Other S3 servers, which ``make bench-peers`` installs in ``.tools/peers``.
 
-Each runs with its default settings, as its documentation recommends. Only the programs are
-used, never their source code.
+Each runs with its default settings, except that Garage syncs its writes. Only the programs and their
+documentation are used, never their source code.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import re
+import secrets
 import shutil
 import ssl
 import subprocess
@@ -22,6 +23,72 @@ from servers import BleepStore, Cluster, Given, Node, Program, Server, free_port
 TOOLS = Path(__file__).resolve().parents[2] / ".tools"
 PROGRAMS = Path(os.environ.get("BLEEPSTORE_PEERS", TOOLS / "peers")) / "bin"
 EMULATORS = TOOLS / "emulators"
+
+
+@dataclass
+class Garage(Program):
+    """``garage server`` as a single node.
+
+    The settings are from the page "Configuration file format" of its reference manual, and the commands are
+    from ``garage --help``. It has no HTTPS.
+    """
+
+    durability: str = "data and metadata (`data_fsync` and `metadata_fsync`, which are off by default)"
+    # It accepts only keys of this form.
+    access_key: str = "GK" + "0123456789ab" * 2
+    secret_key: str = "0123456789abcdef" * 4
+
+    def program(self) -> str:
+        return str(PROGRAMS / "garage")
+
+    def arguments(self) -> list[str]:
+        return ["--config", f"{self.directory}/garage.toml", "server"]
+
+    def start(self) -> None:
+        is_new = not (self.directory / "meta").exists()
+        port = free_port()
+        self._configure(port)
+        self.launch(port)
+        self.wait_until_ready()
+        if is_new:
+            self._assign_role_and_key()
+
+    def _configure(self, port: int) -> None:
+        rpc_address = f"127.0.0.1:{free_port()}"
+        lines = [
+            f'metadata_dir = "{self.directory}/meta"',
+            f'data_dir = "{self.directory}/data"',
+            "metadata_fsync = true",
+            "data_fsync = true",
+            "replication_factor = 1",
+            f'rpc_bind_addr = "{rpc_address}"',
+            f'rpc_public_addr = "{rpc_address}"',
+            f'rpc_secret = "{secrets.token_hex(32)}"',
+            "[s3_api]",
+            f'api_bind_addr = "127.0.0.1:{port}"',
+            's3_region = "us-east-1"',
+        ]
+        self.directory.mkdir(parents=True, exist_ok=True)
+        (self.directory / "garage.toml").write_text("\n".join(lines))
+
+    def _assign_role_and_key(self) -> None:
+        node = self._command("node", "id", "--quiet").partition("@")[0]
+        self._command("layout", "assign", "--zone=local", "--capacity=100GB", node)
+        self._command("layout", "apply", "--version=1")
+        self._command("key", "import", "--yes", self.access_key, self.secret_key)
+        self._command("key", "allow", "--create-bucket", self.access_key)
+
+    def _command(self, *words: str) -> str:
+        line = [self.program(), "--config", f"{self.directory}/garage.toml", *words]
+        done = subprocess.run(line, capture_output=True, text=True)
+        if done.returncode:
+            raise RuntimeError(f"`garage {words[0]} {words[1]}` failed: {done.stderr[-2000:]}")
+        return done.stdout
+
+    def version(self) -> str:
+        """The version of the package, because the program reports only a commit."""
+        (record,) = PROGRAMS.parent.glob("conda-meta/garage-*.json")
+        return json.loads(record.read_text())["version"]
 
 
 @dataclass
@@ -220,6 +287,7 @@ class Moto(Program):
 
 
 KINDS: dict[str, type[Program]] = {
+    "garage": Garage,
     "minio": MinIO,
     "seaweedfs": SeaweedFS,
     "rclone": Rclone,

@@ -65,7 +65,7 @@ def fill(server: Server, size: int, objects: int) -> None:
     """Upload the objects that GET and HEAD read."""
     request = GET._replace(operation="fill", kind="hash")
     for _ in range(3):  # some servers refuse a few requests under load
-        done = run(server, request, size, objects=objects)
+        done = run(server, request, size, objects=objects, clients=min(objects, CLIENTS))
         if not done.errors:
             return
     raise RuntimeError(f"{server.name}: {done.errors} errors during the upload to {BUCKET}: {done.told}")

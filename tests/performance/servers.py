@@ -7,7 +7,7 @@ Names for ``--servers``:
 - ``bleepstore@COMMIT``: the code of an earlier commit, with the same Python and libraries
 - ``cluster``: three nodes on this machine. ``cluster:6`` has six, and ``cluster@COMMIT:6`` runs earlier code
 - ``minio:4``: four nodes of MinIO on this machine
-- ``minio``, ``seaweedfs``, ``rclone``, ``moto``: see ``peers.py``. ``make bench-peers`` installs them
+- ``garage``, ``minio``, ``seaweedfs``, ``rclone``, ``moto``: see ``peers.py``. ``make bench-peers`` installs them
 
 Only ``bench_cluster.py`` sends requests to all nodes. The other programs use the first one.
 

@@ -151,6 +151,13 @@ def test_request_on_the_wire_matches_the_name_of_its_row(name: str, tmp_path: Pa
     assert re.fullmatch(expected[2], trailer)
 
 
+def test_uploads_have_different_bodies() -> None:
+    with recording() as recorder:
+        recorder.receive("PUT, signed hash and CRC32", 30)
+    bodies = {body for _, _, body in recorder.requests}
+    assert len(bodies) == 30
+
+
 def test_mixed_load_has_the_stated_shares() -> None:
     with recording() as recorder:
         assert recorder.receive("MIXED", 100)["requests"] == 100

@@ -49,7 +49,7 @@ func main() {
 	}
 	// The SDK allocates buffers for each request. With a small heap, Go would collect them all the time.
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(*size + 128<<20)
+	debug.SetMemoryLimit(*size*int64(*clients+1) + 128<<20)
 	requests, err := prepare()
 	if err == nil {
 		err = json.NewEncoder(os.Stdout).Encode(run(requests))
@@ -69,6 +69,10 @@ func run(requests *Requests) Result {
 		started   atomic.Int64
 		group     sync.WaitGroup
 	)
+	bodies := make([][]byte, *clients)
+	for client := range bodies {
+		bodies[client] = slices.Clone(requests.body)
+	}
 	cpu, start := processorSeconds(), time.Now()
 	finished := func(number int64) bool {
 		if *operation == "fill" {
@@ -79,12 +83,12 @@ func run(requests *Requests) Result {
 		}
 		return number >= *minimum && time.Since(start).Seconds() >= *seconds
 	}
-	for range *clients {
+	for _, body := range bodies {
 		group.Go(func() {
 			buffer := make([]byte, 256<<10)
 			for number := started.Add(1) - 1; !finished(number); number = started.Add(1) - 1 {
 				before := time.Now()
-				received, err := requests.send(number, buffer)
+				received, err := requests.send(number, body, buffer)
 				latency := time.Since(before)
 				lock.Lock()
 				if err == nil {

@@ -32,11 +32,10 @@ var mix = []string{
 	"get", "head", "get", "put", "get", "head", "get", "head", "get", "delete",
 }
 
-// Requests sends the requests of all clients. All objects have the same random content.
+// Requests sends the requests of all clients. Each client has a copy of the random body.
 type Requests struct {
 	core      *minio.Core
 	body      []byte
-	bodyHash  string
 	options   minio.PutObjectOptions
 	run       string      // part of new keys, so that a PUT never replaces an object
 	deletable chan string // keys that the mixed load has written
@@ -93,10 +92,7 @@ func (r *Requests) chooseKind(secure bool) error {
 			r.options.Checksum = minio.ChecksumCRC32C
 		}
 	case "hash":
-		hash := sha256.Sum256(r.body)
-		r.bodyHash = hex.EncodeToString(hash[:])
 		r.options.DisableContentSha256 = true
-		r.options.UserMetadata = map[string]string{minio.ChecksumCRC32.Key(): minio.ChecksumCRC32.ChecksumBytes(r.body).Encoded()}
 	case "trailer":
 		r.options.DisableContentSha256 = true
 		r.options.Checksum = minio.ChecksumCRC32
@@ -129,14 +125,14 @@ func newTransport() (*http.Transport, error) {
 }
 
 // send sends one request, checks the reply, and returns the length of its body.
-func (r *Requests) send(number int64, buffer []byte) (int64, error) {
+func (r *Requests) send(number int64, body, buffer []byte) (int64, error) {
 	name := *operation
 	if name == "mixed" {
 		name = mix[number%int64(len(mix))]
 	}
 	switch name {
 	case "fill":
-		return 0, r.put(filledKey(number))
+		return 0, r.put(filledKey(number), body)
 	case "get":
 		return r.get(filledKey(random.Int64N(*objects)), buffer)
 	case "get-once":
@@ -156,7 +152,7 @@ func (r *Requests) send(number int64, buffer []byte) (int64, error) {
 		}
 	}
 	key := fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number)
-	err := r.put(key)
+	err := r.put(key, body)
 	if err == nil && name == "put-get" {
 		return r.get(key, buffer)
 	}
@@ -169,8 +165,19 @@ func (r *Requests) send(number int64, buffer []byte) (int64, error) {
 	return 0, err
 }
 
-func (r *Requests) put(key string) error {
-	info, err := r.core.PutObject(ctx, *bucket, key, bytes.NewReader(r.body), *size, "", r.bodyHash, r.options)
+// put first changes each MiB of the body. Otherwise a server that deduplicates blocks would store almost nothing.
+func (r *Requests) put(key string, body []byte) error {
+	for block := range slices.Chunk(body, 1<<20) {
+		rand.Read(block[:min(idSize, len(block))])
+	}
+	options := r.options
+	bodyHash := ""
+	if *kind == "hash" {
+		hash := sha256.Sum256(body)
+		bodyHash = hex.EncodeToString(hash[:])
+		options.UserMetadata = map[string]string{minio.ChecksumCRC32.Key(): minio.ChecksumCRC32.ChecksumBytes(body).Encoded()}
+	}
+	info, err := r.core.PutObject(ctx, *bucket, key, bytes.NewReader(body), *size, "", bodyHash, options)
 	if err == nil && info.ETag == "" {
 		return errors.New("the reply to a PUT has no ETag")
 	}
