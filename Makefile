@@ -80,8 +80,8 @@ help-all: help
 	@echo
 	@echo "Measurements (tests/performance/README.md has more):"
 	@echo "make instructions [OLD=COMMIT] [NEW=COMMIT]       compare the instructions of a start and of small requests"
-	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]       compare the speed with other servers"
-	@echo "make bench-large [QUICK=1]                        compare it for objects of 10 MiB and more"
+	@echo "make bench [QUICK=1] [PEERS=\"--peer N=URL\"]       measure speed and memory, next to other servers"
+	@echo "make bench ONLY=NAME [OLD=COMMIT]                 run one benchmark, optionally next to an earlier commit"
 	@echo
 	@echo "Releases:"
 	@echo "make wheels                                       build all distributions in dist/"

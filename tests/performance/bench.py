@@ -1,4 +1,4 @@
-"""Runs a benchmark: parses its options, starts its servers on one disk, and alternates between them."""
+"""Runs a benchmark: parses its options, starts its servers on one disk, and records its results."""
 
 from __future__ import annotations
 
@@ -6,37 +6,39 @@ import argparse
 import os
 import re
 import shlex
+import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
 import buckets
 import machine
 import peers
-import wrk
-from figures import Figure, Run, taken_together
+from figures import Figure, Results
 from load import Load
-from processes import Peak, cpu_seconds, disk_reads, resident
-from servers import Given, Server, remove
+from processes import cpu_seconds
+from report import PUBLISHED, ROOT
+from servers import BleepStore, Given, Server, remove
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests.support.shell import isolate
+
 BUCKET = "benchmark"
+MIB = 1024 * 1024
+COMPARED = ("bleepstore", "garage", "minio", "seaweedfs")
 SETTLE = 20.0
 """Maximum wait for idle servers before a run, in seconds."""
+SERVER_CODE = ("core/src", "plugins/*/src/*", "constraints.txt")
+"""A change of these files outdates the results."""
 
 
-def arguments(description: str | None) -> argparse.ArgumentParser:
+def arguments(description: str | None, servers: Sequence[str] = COMPARED) -> argparse.ArgumentParser:
     """The options of all benchmark programs."""
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument(
-        "--servers",
-        nargs="*",
-        default=["bleepstore", "garage", "minio", "seaweedfs", "rclone", "moto"],
-        help="the servers. Ratios compare the first one with the others. servers.py lists the names",
-    )
+    parser.add_argument("--servers", nargs="*", default=servers, help="servers.py lists the names")
+    parser.add_argument("--old", metavar="COMMIT", help="also run the first server with this commit's code")
     parser.add_argument(
         "--peer",
         action="append",
@@ -44,99 +46,115 @@ def arguments(description: str | None) -> argparse.ArgumentParser:
         metavar="NAME=URL[,ACCESS,SECRET]",
         help="a server that is already running",
     )
-    parser.add_argument(
-        "--rounds", type=int, default=2, help="number of rounds. Each case runs on all servers once per round"
-    )
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each row on each server")
     parser.add_argument("--seconds", type=float, default=2.0, help="duration of one run")
-    parser.add_argument("--quick", action="store_true", help="one round with fewer cases")
-    parser.add_argument(
-        "--directory",
-        type=Path,
-        help="directory for the data of the servers (default: the temporary directory of the system)",
-    )
-    parser.add_argument(
-        "--output", type=Path, default=ROOT / "docs/benchmarks", help="directory of the report"
-    )
+    parser.add_argument("--directory", type=Path, help="for the servers' data (default: a temporary one)")
+    parser.add_argument("--output", type=Path, default=ROOT / "build/benchmarks", help="for the results")
     return parser
 
 
+def code_commit() -> str:
+    """The last commit that changed the server's code, with ``-dirty`` if it has further changes."""
+
+    def git(*words: str) -> str:
+        return subprocess.check_output(["git", *words, "--", *SERVER_CODE], text=True, cwd=ROOT).strip()
+
+    suffix = "-dirty" if git("status", "--porcelain") else ""
+    return git("log", "-1", "--format=%H")[:9] + suffix
+
+
 class Bench:
-    """The running servers of a benchmark, and its results."""
+    """The servers of a benchmark and its results. Leaving the block stops them and writes the results."""
 
-    def __init__(
-        self, options: argparse.Namespace, *, start: bool = True, generator: str = "", medians: bool = False
-    ) -> None:
-        """``generator``: name and version of the load generator, if it is not wrk.
-
-        ``medians``: results are the medians of the rounds, instead of the means of all requests.
-        """
+    def __init__(self, options: argparse.Namespace) -> None:
+        commit = code_commit()
+        if commit.endswith("-dirty") and options.output.resolve() == PUBLISHED:
+            raise SystemExit("The server's code has changes: commit them before you publish results.")
+        isolate()  # the user's variables could send requests to another endpoint
         machine.allow_open_files()
-        if options.quick:
-            options.rounds = 1
         self.options = options
-        self.runs: list[Run] = []
-        self.figures: list[Figure] = []
-        self.notes: list[str] = []
-        self._start = start
-        self._generator = generator
-        self._medians = medians
         self._stack = ExitStack()
         folder = tempfile.TemporaryDirectory(
             prefix="bleepstore-bench-", dir=options.directory, ignore_cleanup_errors=True
         )
         self.directory = Path(self._stack.enter_context(folder))
-        self.machine = machine.describe(self.directory)
-        self.servers: list[Server] = [peers.server(name, self.directory) for name in options.servers]
-        self.servers += [peers.given(text, self.directory) for text in options.peer]
-        if len({server.name for server in self.servers}) != len(self.servers):
-            raise SystemExit("--servers and --peer: each server needs its own name")
+        self.results = Results(_command_line(), commit, machine.describe(self.directory))
+        self.servers: list[Server] = []
+        for name in _server_names(options):
+            self.add(peers.server(name, self.directory))
+        for text in options.peer:
+            self.add(peers.given(text, self.directory))
 
     def __enter__(self) -> Bench:
-        try:
-            for server in self.servers if self._start else ():
-                self.start(server)
-        except BaseException:
-            self._stack.close()
-            raise
         return self
 
-    def __exit__(self, *error: object) -> None:
+    def __exit__(self, error_type: object, *_: object) -> None:
         self._stack.close()
+        if error_type is not None:
+            return
+        if code_commit() != self.results.commit:
+            raise SystemExit("The server's code changed during the benchmark: run it again.")
+        program = Path(sys.argv[0]).stem.removeprefix("bench_")
+        self.results.write(self.options.output / f"{program}.json")
+        print(f"\n## {program}\n\n{self.results.all_tables()}\n")
 
-    def start(self, server: Server) -> None:
-        """Start a server and stop it at the end of the benchmark."""
-        self.will_end(server)
-        server.start()
+    def add(self, server: Server) -> None:
+        """Add a server to the comparison."""
+        if server.name in self.results.servers:
+            raise SystemExit("--servers and --peer: each server needs its own name")
+        self.servers.append(server)
+        self.results.servers[server.name] = {"version": server.version(), "syncs": server.durability}
+        self.stop_at_end(server)
 
-    def will_end(self, server: Server) -> None:
+    def stop_at_end(self, server: Server) -> None:
         """Stop a server and delete its data at the end of the benchmark."""
         self._stack.callback(remove, server.directory)
         self._stack.callback(server.stop)
         if isinstance(server, Given):
             self._stack.callback(buckets.clear, server)
 
-    def turns(self) -> Iterator[int]:
-        """The numbers of the rounds. In each round, every case runs on all servers in turn (A B A B)."""
-        yield from range(self.options.rounds)
+    def start_servers(self) -> None:
+        """Start all servers, and create the bucket ``BUCKET`` in each."""
+        for server in self.servers:
+            server.start()
+            buckets.make(server, BUCKET)
+
+    def bleepstores(self) -> list[BleepStore]:
+        """The servers, for a program that can measure only BleepStore."""
+        stores = [server for server in self.servers if isinstance(server, BleepStore)]
+        if len(stores) < len(self.servers):
+            raise SystemExit("--servers: this program measures only BleepStore")
+        return stores
+
+    def rounds(self) -> range:
+        """The numbers of the rounds. In each round, a row runs on all servers in turn (A B A B)."""
+        return range(self.options.rounds)
 
     def run(
-        self, server: Server, case: str, round_: int, load: Callable[[], Load], *, size: int | None = None
+        self, server: Server, row: str, load: Callable[[], Load], *, size: int = 0, column: str = ""
     ) -> Load:
-        """Run one load, and record the CPU time, memory and disk reads of the server."""
+        """Run one load, and record it in the tables ``rate``, ``cpu`` and ``p99``.
+
+        With the ``size`` of the objects, the rate is in MB/s.
+        """
+        column = column or server.name
         os.sync()  # otherwise this run would pay for writes of the previous one
         self.settle()
         pids = server.pids()
-        before = cpu_seconds(pids)
-        read_before = disk_reads(pids)
-        with Peak(lambda: resident(pids)) as peak:
-            done = load()
-        cpu = cpu_seconds(pids) - before if pids else None
-        read = disk_reads(pids) - read_before if pids else None
-        self.runs.append(Run(case, server.name, round_, done, cpu, peak.highest, size, read))
+        cpu_before = cpu_seconds(pids)
+        done = load()
+        cpu = cpu_seconds(pids) - cpu_before
         rate = done.requests / done.seconds if done.seconds else 0.0
-        cost = f"{1e6 * cpu / done.requests:7.0f} us" if cpu is not None and done.requests else ""
-        wrong = f"  {done.errors} errors {done.told[:200]!r}" if done.errors else ""
-        print(f"{round_} {case:34} {server.name:14} {rate:9.1f}/s {cost}{wrong}", file=sys.stderr, flush=True)
+        if size:
+            self.record("rate", row, column, rate * size / 1e6, "MB/s", errors=done.errors)
+        else:
+            self.record("rate", row, column, rate, "/s", errors=done.errors)
+        if done.errors:
+            print(f"  {done.errors} errors: {done.told[:200]!r}", file=sys.stderr)
+        if done.requests and done.latency:
+            self.record("p99", row, column, done.latency["99"], "ms")
+        if done.requests and pids:
+            self.record("cpu", row, column, 1e6 * cpu / done.requests, "µs")
         return done
 
     def settle(self) -> None:
@@ -149,25 +167,29 @@ class Bench:
             if cpu_seconds(pids) - before < 0.03:
                 return
 
-    def figure(self, figure: Figure) -> None:
-        """Add a result that is not a rate of requests."""
-        self.figures.append(figure)
-        print(
-            f"  {figure.case:34} {figure.server:14} {figure.value:.4g} {figure.unit}",
-            file=sys.stderr,
-            flush=True,
-        )
+    def record(self, table: str, row: str, column: str, value: float, unit: str, *, errors: int = 0) -> None:
+        """Add the result of one round to a cell."""
+        for figure in self.results.figures:
+            if (figure.table, figure.row, figure.column) == (table, row, column):
+                break
+        else:
+            figure = Figure(table, row, column, unit)
+            self.results.figures.append(figure)
+        figure.values.append(float(f"{value:.4g}"))
+        figure.errors += errors
+        if table not in ("cpu", "p99"):
+            print(f"{time.strftime('%X')} {row:44} {column:22} {value:10,.1f} {unit}", file=sys.stderr)
 
-    def found(self) -> list[Figure]:
-        """Return all results."""
-        return [*taken_together(self.runs, os.cpu_count() or 1, medians=self._medians), *self.figures]
 
-    def facts(self) -> dict[str, str]:
-        """Return the machine and the load generator, for the report."""
-        return {**self.machine, "load generator": self._generator or f"{wrk.version()} and Python"}
+def _server_names(options: argparse.Namespace) -> list[str]:
+    names = list(options.servers)
+    if options.old and names:
+        program, colon, settings = names[0].partition(":")
+        names.insert(1, f"{program}@{options.old}{colon}{settings}")
+    return names
 
-    @staticmethod
-    def command() -> str:
-        """Return the command line of this run without secrets."""
-        words = [re.sub(r"(=https?://[^,]*,[^,]*),.*", r"\1,SECRET", word) for word in sys.argv[1:]]
-        return shlex.join(["python", f"tests/performance/{Path(sys.argv[0]).name}", *words])
+
+def _command_line() -> str:
+    """The command line of this program without secrets."""
+    words = [re.sub(r"(=https?://[^,]*,[^,]*),.*", r"\1,SECRET", word) for word in sys.argv[1:]]
+    return shlex.join(["python", f"tests/performance/{Path(sys.argv[0]).name}", *words])

@@ -1,13 +1,8 @@
 #!/usr/bin/env python3
-"""Measures the time to start, and the memory of idle servers and after load.
+"""Measures the time to start, and the resident memory of all processes before, during and after a load.
 
-    python tests/performance/bench_startup.py [--starts 5] [--servers NAME...]
-
-The servers start in turn. The first start uses an empty directory, later ones the existing data. A server has
-started when it answers a request (SeaweedFS: when it can create a bucket). Memory is that of all processes of
-a server: resident (RSS), and proportional (PSS), in which shared pages count once.
-
-A server whose first start is slow is not restarted often enough for a meaningful best time.
+The first start creates the store, and is not measured. A server has started when it answers a request. MinIO
+and SeaweedFS must also be able to create a bucket, because they answer with errors before that.
 """
 
 from __future__ import annotations
@@ -15,117 +10,61 @@ from __future__ import annotations
 import os
 import time
 
-import buckets
-import report
 import sdk_load
 import wrk
-from bench import BUCKET, Bench, arguments
-from figures import Figure
-from processes import memory
+from bench import BUCKET, MIB, Bench, arguments
+from processes import Peak, resident
 from sdk_requests import GET, PUT
-from servers import BleepStore, Server
+from servers import Server
 
-MIB = 1024 * 1024
-BODY = os.urandom(1024)
 CONNECTIONS = 32
-LARGE = 10 * MIB
-LARGE_LOAD = {MIB: 200, LARGE: 20}
+LARGE_LOAD = {MIB: 200, 10 * MIB: 20}
 """Number of PUTs and of GETs, by the size of the objects."""
-SLOW_START = 2.0
-"""Seconds."""
-
-
-def memory_of(server: Server) -> tuple[float, float]:
-    """Resident and proportional memory in MiB."""
-    found = [memory(pid) for pid in server.pids()]
-    return sum(pair[0] for pair in found) / MIB, sum(pair[1] for pair in found) / MIB
-
-
-def transfer_large_object(server: Server) -> None:
-    """One PUT with a CRC32, as boto3 sends it by default, and one GET."""
-    buckets.make(server, BUCKET)
-    sdk_load.fill(server, LARGE, 1)
-    sdk_load.run(server, GET, LARGE, requests=1, clients=1)
 
 
 def work(server: Server, seconds: float) -> int:
-    """Send PUTs and GETs of small objects, then of large ones. Returns the number of errors."""
+    """Send PUTs and GETs of small objects, then of large ones. Returns the errors of the large ones."""
     signer = server.presigner()
-    loads = []
-    for method, body in (("PUT", BODY), ("GET", None)):
-        requests = [signer.request(method, f"{BUCKET}/{number:05d}") for number in range(1000)]
+    for method, body in (("PUT", os.urandom(1024)), ("GET", None)):
+        requests = [signer.request(method, f"{BUCKET}/{number:05d}") for number in range(200)]
         wrk.run(server.url, requests, connections=CONNECTIONS, seconds=seconds, body=body)
+    errors = 0
     for size, count in LARGE_LOAD.items():
         sdk_load.fill(server, size, 1)
-        loads += [sdk_load.run(server, request, size, requests=count) for request in (PUT, GET)]
-    return sum(load.errors for load in loads)
+        for request in (PUT, GET):
+            errors += sdk_load.run(server, request, size, requests=count).errors
+    return errors
 
 
-def record_memory(bench: Bench, server: Server, when: str, errors: int = 0) -> None:
-    for kind, value in zip(("resident", "proportional"), memory_of(server), strict=True):
-        bench.figure(Figure(f"{kind}, {when}", server.name, value, "MiB", errors=errors))
+def measure_round(bench: Bench) -> None:
+    def record_memory(server: Server, when: str, size: int, errors: int = 0) -> None:
+        bench.record("startup", f"memory {when}", server.name, size / 1e6, "MB", errors=errors)
 
-
-def measure_memory(bench: Bench) -> None:
+    for server in bench.servers:
+        server.stop()
+    os.sync()
+    for server in bench.servers:
+        bench.settle()
+        bench.record("startup", "time to start", server.name, server.timed_start(), "s")
     time.sleep(bench.options.idle)
     for server in bench.servers:
-        record_memory(bench, server, "idle")
-        if isinstance(server, BleepStore):
-            server.probe()
-        transfer_large_object(server)
-    time.sleep(bench.options.idle)
+        record_memory(server, "after the start", resident(server.pids()))
     for server in bench.servers:
-        record_memory(bench, server, "idle after the first large object")
-    for server in bench.servers:
-        errors = work(server, bench.options.seconds)
-        record_memory(bench, server, "at the end of the load", errors)
+        with Peak(lambda server=server: resident(server.pids())) as peak:
+            errors = work(server, bench.options.seconds)
+        record_memory(server, "under load, at its peak", peak.highest, errors)
         time.sleep(bench.options.idle)
-        record_memory(bench, server, "idle after the load", errors)
+        record_memory(server, "after the load", resident(server.pids()))
 
 
 def main() -> None:
     parser = arguments(__doc__)
-    parser.add_argument("--starts", type=int, default=5)
+    parser.set_defaults(seconds=1.0)
     parser.add_argument("--idle", type=float, default=4.0, help="seconds after which a server is idle")
-    options = parser.parse_args()
-    with Bench(options, start=False, generator=f"{wrk.version()} and {sdk_load.version()}") as bench:
-        times: dict[str, list[float]] = {server.name: [] for server in bench.servers}
-        for server in bench.servers:
-            bench.will_end(server)
-        for number in range(1, options.starts + 1):
-            for server in bench.servers:
-                last = number == options.starts
-                seconds = times[server.name]
-                if last or not seconds or seconds[0] < SLOW_START:
-                    seconds.append(server.timed_start())
-                if not last:
-                    server.stop()
-        for name, (first, *later) in times.items():
-            bench.figure(Figure("first start, empty disk", name, first, "s"))
-            if later and first < SLOW_START:
-                bench.figure(Figure("start, best", name, min(later), "s", spread=(min(later), max(later))))
-        measure_memory(bench)
-        servers = [server.name for server in bench.servers]
-        found = bench.found()
-        bench.notes.append(
-            "Each cell shows the value, and in bold the value divided by the first server's. A server is "
-            f"idle after {options.idle:g} s without requests. The first large object is one PUT with a CRC32 "
-            f"and one GET of {LARGE // MIB} MiB; before it, BleepStore also answers a health check and "
-            f"`bleepstore status`. The load is PUT and GET of 1 KB with {CONNECTIONS} "
-            f"connections for {options.seconds:g} s each. Then {sdk_load.CLIENTS} clients of minio-go upload "
-            f"and download {LARGE_LOAD[MIB]} objects of 1 MiB and {LARGE_LOAD[LARGE]} of {LARGE // MIB} MiB."
-        )
-        bench.notes.append(
-            "All servers run side by side. Those written in Python share library pages with each other "
-            "and with the benchmark, which lowers their proportional memory."
-        )
-        bench.notes.append(
-            f"*Start, best* is the fastest of {options.starts - 1} restarts. To save time, it is not "
-            f"measured for a server whose first start takes more than {SLOW_START:g} s."
-        )
-        report.write(
-            bench, "startup", "Startup time and memory", report.table(found, servers, generator=False), found
-        )
+    with Bench(parser.parse_args()) as bench:
+        bench.start_servers()
+        for _ in bench.rounds():
+            measure_round(bench)
 
 
 if __name__ == "__main__":

@@ -1,31 +1,22 @@
 #!/usr/bin/env python3
 """Measures how long tests with one bucket each take with BleepStore's fixtures and decorator, and with moto.
 
-    python tests/performance/bench_tests.py [--tests 200] [--turns 3]
-
-All run the same tests in turn, with one client. The table has the fastest run of each: the time of pytest
-from start to end, the time of the test functions, and the difference, which includes imports and fixtures. A
-decorated function also resets the state and creates its bucket. On a busy machine, compare the CPU time
-of all processes instead. The last line is the best start of BleepStore's server.
-`make emulators` installs moto.
+All run the same tests in turn, with one client. The duration is that of pytest from its start to its end,
+and the CPU time is that of all processes. A decorated function also resets the state and creates its bucket.
 """
 
 from __future__ import annotations
 
-import argparse
 import os
-import re
 import resource
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
-from bleepstore.testing import Server
+from bench import Bench, arguments
 from peers import EMULATORS
 
-STARTS = 5
 TESTS = """
 import pytest
 
@@ -59,7 +50,7 @@ import pytest
 def s3_client(tmp_path_factory):
     log = tmp_path_factory.mktemp("moto") / "log"
     with log.open("w") as file:
-        server = subprocess.Popen(["{program}", "-p", "0"], stdout=file, stderr=file)
+        server = subprocess.Popen(["{program}", "-H", "127.0.0.1", "-p", "0"], stdout=file, stderr=file)
     while not (found := re.search(r"(http://[0-9.]+:[0-9]+)\\n", log.read_text())):
         time.sleep(0.005)
     endpoint = found[1]
@@ -84,29 +75,17 @@ def cpu() -> float:
     return used.ru_utime + used.ru_stime
 
 
-def turn(folder: Path, variables: dict[str, str]) -> tuple[float, float, float]:
-    """Run pytest. Return its duration, that of its tests, and its CPU time, in seconds."""
-    report = ("--junitxml=report.xml", "-o", "junit_duration_report=call")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *report]
+def run_pytest(folder: Path, variables: dict[str, str]) -> tuple[float, float]:
+    """Return the duration and the CPU time, in seconds."""
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
     begun = time.perf_counter()
     used = cpu()
     done = subprocess.run(
         command, cwd=folder, env=os.environ | variables, capture_output=True, text=True, check=False
     )
-    whole = time.perf_counter() - begun
     if done.returncode:
         sys.exit(done.stdout + done.stderr)
-    tests = re.findall(r'<testcase [^>]*time="([0-9.]+)"', (folder / "report.xml").read_text())
-    return whole, sum(map(float, tests)), cpu() - used
-
-
-def start() -> tuple[float, float]:
-    """Start the server and end it. Return the time until it was ready, and its CPU time, in seconds."""
-    begun = time.perf_counter()
-    used = cpu()
-    with Server():
-        ready = time.perf_counter() - begun
-    return ready, cpu() - used
+    return time.perf_counter() - begun, cpu() - used
 
 
 def write_projects(place: Path, tests: int) -> dict[str, tuple[Path, dict[str, str]]]:
@@ -137,25 +116,16 @@ def write_projects(place: Path, tests: int) -> dict[str, tuple[Path, dict[str, s
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
+    parser = arguments(__doc__, [])
     parser.add_argument("--tests", type=int, default=200)
-    parser.add_argument("--turns", type=int, default=3)
     options = parser.parse_args()
-    times: dict[str, list[tuple[float, float, float]]] = {}
-    with tempfile.TemporaryDirectory() as place:
-        projects = write_projects(Path(place), options.tests)
-        for _ in range(options.turns):
+    with Bench(options) as bench:
+        projects = write_projects(bench.directory, options.tests)
+        for _ in bench.rounds():
             for name, project in projects.items():
-                times.setdefault(name, []).append(turn(*project))
-    print(f"| {options.tests} tests with one bucket each | pytest | tests | difference | CPU time |")
-    print("|---|---|---|---|---|")
-    for name, turns in times.items():
-        whole, tests, used = min(turns)
-        print(f"| {name} | {whole:.2f} s | {tests:.2f} s | {whole - tests:.2f} s | {used:.2f} s |")
-    ready, used = min(start() for _ in range(STARTS))
-    print(f"\nThe server of BleepStore starts in {ready:.2f} s, with {used:.2f} s of CPU time.")
+                seconds, cpu_seconds = run_pytest(*project)
+                bench.record("pytest", name, f"{options.tests} tests", seconds, "s")
+                bench.record("pytest", name, "CPU time", cpu_seconds, "s")
 
 
 if __name__ == "__main__":

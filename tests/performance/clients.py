@@ -1,6 +1,6 @@
 """A load generator in Python for requests that wrk cannot handle.
 
-These are HEAD, copies (which sign a header), mixed loads and large bodies. Each process handles its
+These are HEAD, requests to several nodes, and large bodies. Each process handles its
 connections with one epoll object. Requests are created before the measurement, and all bodies share one
 buffer. A process can therefore transfer several GB/s and does not limit the result.
 """

@@ -1,4 +1,4 @@
-"""Names for many keys: flat, with a thousand prefixes, and in a deep tree. They are sorted by number."""
+"""Names for many keys: flat, or with a thousand prefixes. They are sorted by number."""
 
 from __future__ import annotations
 
@@ -26,12 +26,6 @@ def _prefixed(number: int, count: int) -> str:
     return f"prefix-{number // share:04d}/object-{number:08d}"
 
 
-def _deep(number: int, count: int) -> str:
-    digits = f"{number:0{len(str(count - 1))}d}"
-    return f"{'/'.join(digits[:-2])}/object-{digits}"
-
-
 FLAT = Shape("flat", _flat)
 PREFIXED = Shape("prefixes", _prefixed)
-DEEP = Shape("deep", _deep)
-SHAPES = {shape.name: shape for shape in (FLAT, PREFIXED, DEEP)}
+SHAPES = {shape.name: shape for shape in (FLAT, PREFIXED)}

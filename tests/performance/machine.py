@@ -21,7 +21,6 @@ def describe(directory: Path) -> dict[str, str]:
         "system": f"{platform.system()} {platform.release()}, {platform.machine()}",
         "disk": _file_system(directory),
         "Python": interpreter(),
-        "load before": f"{os.getloadavg()[0]:.2f}",
     }
 
 

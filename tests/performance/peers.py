@@ -1,4 +1,4 @@
-"""Other S3 servers, which ``make bench-peers`` installs in ``.tools/peers``.
+"""Other S3 servers, which ``make bench-tools`` installs in ``.tools``.
 
 Each runs with its default settings, except that Garage syncs its writes. Only the programs and their
 documentation are used, never their source code.
@@ -136,9 +136,6 @@ class MinIONode(MinIO):
     drives: list[str] = field(default_factory=list)
     """The URLs of the directories of all nodes."""
 
-    def program(self) -> str:
-        return str(EMULATORS / "minio/bin/minio")
-
     def arguments(self) -> list[str]:
         return ["server", *self.drives, f"--address=127.0.0.1:{self.port}"]
 
@@ -183,10 +180,7 @@ class MinIOCluster(Server):
         return [Node(node.url, node.pids()) for node in self._nodes]
 
     def version(self) -> str:
-        return self._nodes[0].version()
-
-    def command_line(self) -> str:
-        return f"minio server URL1 ... URL{self.count}"
+        return MinIO(self.name, self.directory).version()
 
 
 @dataclass
@@ -239,14 +233,16 @@ class SeaweedFS(Program):
 
     def version(self) -> str:
         text = subprocess.run([self.program(), "version"], capture_output=True, text=True).stdout
-        return text.splitlines()[0].removeprefix("version ")
+        return text.split()[2]
 
 
 @dataclass
 class Rclone(Program):
-    """``rclone serve s3`` with one directory."""
+    """``rclone serve s3`` with one directory, or in front of another server."""
 
     durability: str = "nothing (its default)"
+    upstream: Server | None = None
+    upstream_bucket: str = ""
 
     def program(self) -> str:
         return str(PROGRAMS / "rclone")
@@ -256,34 +252,27 @@ class Rclone(Program):
         return [
             "serve",
             "s3",
-            f"{self.directory}/data",
+            f"upstream:{self.upstream_bucket}" if self.upstream else f"{self.directory}/data",
             f"--addr=127.0.0.1:{self.port}",
             f"--auth-key={self.access_key},{self.secret_key}",
             f"--config={self.directory}/rclone.conf",
         ]
 
+    def variables(self) -> dict[str, str]:
+        """The remote ``upstream``: https://rclone.org/commands/rclone_serve_s3/ has its settings."""
+        if self.upstream is None:
+            return {}
+        return {
+            "RCLONE_CONFIG_UPSTREAM_TYPE": "s3",
+            "RCLONE_CONFIG_UPSTREAM_PROVIDER": "Other",
+            "RCLONE_CONFIG_UPSTREAM_ENDPOINT": self.upstream.url,
+            "RCLONE_CONFIG_UPSTREAM_ACCESS_KEY_ID": self.upstream.access_key,
+            "RCLONE_CONFIG_UPSTREAM_SECRET_ACCESS_KEY": self.upstream.secret_key,
+        }
+
     def version(self) -> str:
         text = subprocess.run([self.program(), "version"], capture_output=True, text=True).stdout
-        return text.splitlines()[0].removeprefix("rclone ")
-
-
-@dataclass
-class Moto(Program):
-    """``moto_server``, a mock for tests that keeps objects in memory."""
-
-    durability: str = "nothing: objects are in memory, and signatures are not checked"
-
-    def program(self) -> str:
-        return str(EMULATORS / "moto/bin/moto_server")
-
-    def arguments(self) -> list[str]:
-        return ["-H", "127.0.0.1", "-p", str(self.port)]
-
-    def version(self) -> str:
-        code = "import importlib.metadata as m; print(m.version('moto'))"
-        return subprocess.run(
-            [EMULATORS / "moto/bin/python", "-c", code], capture_output=True, text=True
-        ).stdout.strip()
+        return text.splitlines()[0].removeprefix("rclone v").removesuffix("-DEV")
 
 
 KINDS: dict[str, type[Program]] = {
@@ -291,7 +280,6 @@ KINDS: dict[str, type[Program]] = {
     "minio": MinIO,
     "seaweedfs": SeaweedFS,
     "rclone": Rclone,
-    "moto": Moto,
 }
 
 

@@ -20,17 +20,15 @@ def _hmac(key: bytes, text: str) -> bytes:
 
 @dataclass(frozen=True)
 class Request:
-    """A request for a load generator. Its only headers are Host, Content-Length and ``headers``."""
+    """A request for a load generator. Its only headers are Host and Content-Length."""
 
     method: str
     target: str
     host: str
-    headers: tuple[tuple[str, str], ...] = ()
 
     def head(self, length: int | None = None) -> bytes:
         """Return the request line and the headers. ``length`` is the length of the body, if it has one."""
         lines = [f"{self.method} {self.target} HTTP/1.1", f"Host: {self.host}"]
-        lines += [f"{name}: {value}" for name, value in self.headers]
         if length is not None:
             lines.append(f"Content-Length: {length}")
         return "\r\n".join([*lines, "", ""]).encode()
@@ -64,21 +62,19 @@ class Presigner:
             key = _hmac(key, part)
         return key
 
-    def request(self, method: str, path: str, query: dict[str, str] | None = None, **amz: str) -> Request:
-        """Presign a request for a day. ``path`` is ``bucket/key``, ``amz`` has headers (``copy_source``)."""
-        headers = tuple((f"x-amz-{name.replace('_', '-')}", value) for name, value in sorted(amz.items()))
-        names = ";".join(["host", *(name for name, _ in headers)])
+    def request(self, method: str, path: str, query: dict[str, str] | None = None) -> Request:
+        """Presign a request for a day. ``path`` is ``bucket/key``."""
         pairs = {
             **(query or {}),
             "X-Amz-Algorithm": "AWS4-HMAC-SHA256",
             "X-Amz-Credential": f"{self.access_key}/{self._scope}",
             "X-Amz-Date": self._date,
             "X-Amz-Expires": "86400",
-            "X-Amz-SignedHeaders": names,
+            "X-Amz-SignedHeaders": "host",
         }
         text = "&".join(sorted(f"{quote(n, safe='')}={quote(v, safe='')}" for n, v in pairs.items()))
         path = "/" + quote(path)
-        lines = [method, path, text, f"host:{self.host}", *(f"{n}:{v}" for n, v in headers), "", names]
+        lines = [method, path, text, f"host:{self.host}", "", "host"]
         canonical = hashlib.sha256("\n".join([*lines, "UNSIGNED-PAYLOAD"]).encode()).hexdigest()
         signature = _hmac(self._key, f"AWS4-HMAC-SHA256\n{self._date}\n{self._scope}\n{canonical}").hex()
-        return Request(method, f"{path}?{text}&X-Amz-Signature={signature}", self.host, headers)
+        return Request(method, f"{path}?{text}&X-Amz-Signature={signature}", self.host)

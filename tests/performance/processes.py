@@ -57,6 +57,14 @@ def resident(pids: Iterable[int]) -> int:
     return total
 
 
+def peak_resident(pid: int) -> int:
+    """The highest resident memory that one process has had, in bytes. It is 0 after the process has ended."""
+    with contextlib.suppress(OSError):
+        if match := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{pid}/status").read_text()):
+            return 1024 * int(match[1])
+    return 0
+
+
 def memory(pid: int) -> tuple[int, int]:
     """Resident (RSS) and proportional memory (PSS) of a process and its descendants, in bytes."""
     resident = proportional = 0

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 from pathlib import Path
 
@@ -19,11 +18,6 @@ TIMEOUT = 120.0
 """Seconds after which a run is aborted."""
 
 
-def version() -> str:
-    modules = (ROOT / "tests/protocol/clients/go/go.mod").read_text()
-    return "minio-go " + re.findall(r"/minio-go/v\d+ v(\S+)", modules)[0]
-
-
 def run(
     server: Server,
     request: SdkRequest,
@@ -36,7 +30,7 @@ def run(
 ) -> Load:
     """Send at least ``requests`` for at least ``seconds``. Reads choose among the ``objects`` of ``fill``."""
     if not PROGRAM.exists():
-        raise SystemExit(f"{PROGRAM} is missing: run `make sdk-load`")
+        raise SystemExit(f"{PROGRAM} is missing: run `make bench-tools`")
     options = {
         "endpoint": server.url,
         "access-key": server.access_key,

@@ -7,7 +7,7 @@ Names for ``--servers``:
 - ``bleepstore@COMMIT``: the code of an earlier commit, with the same Python and libraries
 - ``cluster``: three nodes on this machine. ``cluster:6`` has six, and ``cluster@COMMIT:6`` runs earlier code
 - ``minio:4``: four nodes of MinIO on this machine
-- ``garage``, ``minio``, ``seaweedfs``, ``rclone``, ``moto``: see ``peers.py``. ``make bench-peers`` installs them
+- ``garage``, ``minio``, ``seaweedfs``, ``rclone``: see ``peers.py``. ``make bench-tools`` installs them
 
 Only ``bench_cluster.py`` sends requests to all nodes. The other programs use the first one.
 
@@ -18,7 +18,6 @@ its port.
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import re
 import shutil
@@ -31,7 +30,6 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import ClassVar
 from urllib.parse import urlsplit
-from urllib.request import urlopen
 
 sys.path.append(str(Path(__file__).resolve().parents[2]))
 
@@ -85,6 +83,11 @@ class Server(ABC):
     def stop(self) -> None:
         """Stop the server with all its children."""
 
+    def discard(self) -> None:
+        """Stop the server and delete its data."""
+        self.stop()
+        remove(self.directory)
+
     @abstractmethod
     def pids(self) -> list[int]:
         """The main processes of the server. Empty if it is stopped or runs on another machine."""
@@ -92,10 +95,6 @@ class Server(ABC):
     @abstractmethod
     def version(self) -> str:
         """The version of the server."""
-
-    @abstractmethod
-    def command_line(self) -> str:
-        """The command that started the server, for the report."""
 
     def nodes(self) -> list[Node]:
         """The nodes of a running server."""
@@ -114,6 +113,14 @@ class Server(ABC):
     def presigner(self) -> Presigner:
         return Presigner(self.url, self.access_key, self.secret_key)
 
+    def aws_variables(self) -> dict[str, str]:
+        """The variables with the keys and the region of this server, for a client."""
+        return {
+            "AWS_ACCESS_KEY_ID": self.access_key,
+            "AWS_SECRET_ACCESS_KEY": self.secret_key,
+            "AWS_DEFAULT_REGION": "us-east-1",
+        }
+
 
 @dataclass
 class BleepStore(Server):
@@ -125,8 +132,8 @@ class BleepStore(Server):
     """The commit that runs instead of this checkout."""
     code: dict[str, str] = field(default_factory=dict)
     """The variables that select the code of ``commit``."""
-    folder: Path | None = None
-    """The folder that it serves, as with ``--files``."""
+    environ: dict[str, str] = field(default_factory=dict)
+    """Further variables."""
     _process: ServerProcess | None = None
     supports_tls = True
 
@@ -137,6 +144,15 @@ class BleepStore(Server):
             else "data, directory entry and metadata"
         )
 
+    @property
+    def data(self) -> Path:
+        """The data directory."""
+        return self.directory / "data"
+
+    @property
+    def database(self) -> Path:
+        return self.data / "metadata.db"
+
     def use_commit(self, commit: str) -> None:
         """Run the code of this commit instead of the checkout."""
         self.commit = commit
@@ -144,8 +160,6 @@ class BleepStore(Server):
 
     def start(self) -> None:
         settings = dict(self.settings)
-        if self.folder:
-            settings["storage"] = {"backend": "files", "files": {"path": str(self.folder)}}
         if self.tls:
             files = {"certificate": str(self.tls.certificate), "key": str(self.tls.key)}
             settings["server"] = {**settings.get("server", {}), "tls": files}
@@ -153,6 +167,7 @@ class BleepStore(Server):
             self.directory,
             workers=self.workers,  # type: ignore[arg-type] - goes to the command line as it is
             settings=settings,
+            environ=self.environ,
             code=self.code,
             forked=False,
         ).start()
@@ -163,23 +178,11 @@ class BleepStore(Server):
             self._process.stop()
             self._process = None
 
-    def probe(self) -> None:
-        """Send a health check, and run ``bleepstore status``."""
-        assert self._process is not None
-        urlopen(f"{self.url}/_bleepstore/health/ready").close()
-        self._process.run("status")
-
     def pids(self) -> list[int]:
         return [self._process.process.pid] if self._process and self._process.process else []
 
     def version(self) -> str:
         return self.commit or this_version()
-
-    def command_line(self) -> str:
-        more = f" with {json.dumps(self.settings)}" if self.settings else ""
-        return (
-            f"bleepstore serve DIR{' --files FOLDER' if self.folder else ''} --workers {self.workers}{more}"
-        )
 
 
 @dataclass
@@ -202,9 +205,6 @@ class Given(Server):
 
     def version(self) -> str:
         return ""
-
-    def command_line(self) -> str:
-        return self.url
 
 
 @dataclass
@@ -236,7 +236,7 @@ class Program(Server):
     def launch(self, port: int) -> None:
         """Start the program without waiting for it."""
         if not Path(self.program()).exists():
-            raise SystemExit(f"{self.name} is not installed: run `make bench-peers`")
+            raise SystemExit(f"{self.name} is not installed: run `make bench-tools`")
         self.directory.mkdir(parents=True, exist_ok=True)
         self.url = f"{'https' if self.tls else 'http'}://127.0.0.1:{port}"
         with (self.directory / "log").open("ab") as log:
@@ -272,15 +272,15 @@ class Program(Server):
         self._child.wait()
         self._child = None
 
+    def discard(self) -> None:
+        """Kill the program, because an orderly stop can take long."""
+        if self._child is not None:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self._child.pid, signal.SIGKILL)
+        super().discard()
+
     def pids(self) -> list[int]:
         return [self._child.pid] if self._child else []
-
-    def command_line(self) -> str:
-        """The command line without the directory and the ports."""
-        text = " ".join([Path(self.program()).name, *self.arguments()]).replace(str(self.directory), "DIR")
-        text = re.sub(r" \S*port\S*=[1-9]\d*", "", text)  # ports that were chosen at random
-        text = re.sub(rf"\b{self.port}\b", "PORT", text)
-        return text.replace(self.secret_key, "SECRET")
 
 
 @dataclass
@@ -340,16 +340,8 @@ def _code_of(commit: str, directory: Path) -> dict[str, str]:
 
 
 def this_version() -> str:
-    """The version of ``bleepstore`` and the commit of this checkout."""
-    text = subprocess.run([*command(), "--version"], capture_output=True, text=True).stdout.split()
-    root = Path(__file__).parents[2]
-
-    def git(*words: str) -> str:
-        return subprocess.run(["git", *words], capture_output=True, text=True, cwd=root).stdout.strip()
-
-    # The reports of earlier programs of the same run do not change the code.
-    changes = git("diff", "--name-only", "HEAD", "--", ":!docs/benchmarks")
-    return " ".join([*text[-1:], git("rev-parse", "--short", "HEAD") + ("-dirty" if changes else "")])
+    """The version of ``bleepstore`` in this checkout."""
+    return subprocess.check_output([*command(), "--version"], text=True).split()[-1]
 
 
 def remove(directory: Path) -> None:

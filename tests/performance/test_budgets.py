@@ -14,7 +14,7 @@ import pytest
 pytestmark = pytest.mark.system  # needs an otherwise idle machine
 
 IDLE_LIMIT = 50 if sys.version_info < (3, 14) else 56
-"""MB (10^6 bytes). The limit of 50 MB holds on Python 3.11 to 3.13: see docs/benchmarks/memory.md."""
+"""MB (10^6 bytes). 50 MB holds on Python 3.11 to 3.13: see docs/benchmarks/README.md#idle-memory."""
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,6 @@ import ssl
 import subprocess
 import threading
 import zlib
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -49,7 +48,7 @@ class Recorder(ThreadingHTTPServer):
 
     def receive(self, name: str, count: int = 1) -> dict[str, Any]:
         """Let the generator send the requests of a row, and return its result."""
-        row = REQUESTS.get(name) or DEFINED[name]
+        row = REQUESTS[name]
         command = [str(PROGRAM), f"-endpoint={'https' if row.tls else 'http'}://127.0.0.1:{self.server_port}"]
         command += ["-access-key=access", "-secret-key=secret", f"-operation={row.operation}"]
         command += [f"-kind={row.kind}", f"-size={SIZE}", "-seconds=0", f"-requests={count}"]
@@ -69,8 +68,8 @@ class Handler(BaseHTTPRequestHandler):
                 pass
         self.server.requests.append((self.command, self.headers, body))
         self.server.paths.append(self.path)
-        length = self.server.length if self.command in ("GET", "HEAD") else 0
-        self.send_response(204 if self.command == "DELETE" else self.server.status)
+        length = self.server.length if self.command == "GET" else 0
+        self.send_response(self.server.status)
         self.send_header("Content-Length", str(length))
         self.send_header("ETag", '"etag"')
         self.send_header("Last-Modified", self.date_time_string())
@@ -78,7 +77,7 @@ class Handler(BaseHTTPRequestHandler):
         if self.command == "GET":
             self.wfile.write(bytes(length))
 
-    do_GET = do_HEAD = do_PUT = do_DELETE = answer
+    do_GET = do_PUT = answer
 
     def log_message(self, *_: object) -> None: ...
 
@@ -113,7 +112,7 @@ def decode_chunks(body: bytes) -> tuple[bytes, int, str]:
         body = body[count + 2 :]
 
 
-@pytest.mark.parametrize("name", [name for name in REQUESTS if name != "MIXED"])
+@pytest.mark.parametrize("name", REQUESTS)
 def test_request_on_the_wire_matches_the_name_of_its_row(name: str, tmp_path: Path) -> None:
     with recording(Authority.issue(tmp_path) if "HTTPS" in name else None) as recorder:
         result = recorder.receive(name)
@@ -131,16 +130,15 @@ def test_request_on_the_wire_matches_the_name_of_its_row(name: str, tmp_path: Pa
         assert payload == hashlib.sha256(body).hexdigest()
         assert checksums == {"x-amz-checksum-crc32": crc32(body)}
         return
+    if name == "PUT, unsigned":
+        assert len(body) == SIZE
+        assert payload == "UNSIGNED-PAYLOAD"
+        return
     content, signatures, trailer = decode_chunks(body)
     assert len(content) == SIZE
     assert checksums == {}
     expected = {
         "PUT, signed chunks": (SIGNED_CHUNKS, 4, ""),
-        "PUT, signed chunks and trailing CRC32C": (
-            f"{SIGNED_CHUNKS}-TRAILER",
-            4,
-            r"x-amz-checksum-crc32c:\S{8}\s+x-amz-trailer-signature:\w{64}",
-        ),
         "PUT, HTTPS and trailing CRC32": (
             "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
             0,
@@ -158,29 +156,15 @@ def test_uploads_have_different_bodies() -> None:
     assert len(bodies) == 30
 
 
-def test_mixed_load_has_the_stated_shares() -> None:
-    with recording() as recorder:
-        assert recorder.receive("MIXED", 100)["requests"] == 100
-    methods = Counter(method for method, _, _ in recorder.requests)
-    assert methods == {"GET": 45, "HEAD": 30, "PUT": 15, "DELETE": 10}
-
-
 def test_cold_load_reads_each_object_once_and_ends() -> None:
     with recording() as recorder:
-        assert recorder.receive("GET_ONCE", 150)["requests"] == 100  # the default of -objects
+        assert recorder.receive("GET, cold", 150)["requests"] == 100  # the default of -objects
     assert len(set(recorder.paths)) == len(recorder.paths) == 100
-
-
-def test_upload_and_download_use_the_same_key_and_count_once() -> None:
-    with recording() as recorder:
-        assert recorder.receive("PUT_THEN_GET")["requests"] == 1
-    assert [method for method, _, _ in recorder.requests] == ["PUT", "GET"]
-    assert len(set(recorder.paths)) == 1
 
 
 @pytest.mark.parametrize(
     ("name", "status", "length"),
-    [("GET", 200, SIZE - 1), ("HEAD", 200, SIZE + 1), ("GET", 404, 0), ("PUT, signed chunks", 503, 0)],
+    [("GET", 200, SIZE - 1), ("GET", 404, 0), ("PUT, signed chunks", 503, 0)],
 )
 def test_wrong_reply_counts_as_error_and_is_not_retried(name: str, status: int, length: int) -> None:
     with recording(status=status, length=length) as recorder:

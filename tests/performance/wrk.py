@@ -32,11 +32,6 @@ def program() -> str:
     return found
 
 
-def version() -> str:
-    text = subprocess.run([program(), "-v"], capture_output=True, text=True).stdout
-    return " ".join(text.split()[:2])
-
-
 def run(
     url: str,
     requests: Sequence[Request] | Iterable[Request],

@@ -1,7 +1,8 @@
 """Values in the manual that repeat the code or the results of a benchmark."""
 
-import json
 import re
+import subprocess
+import sys
 from operator import attrgetter
 from pkgutil import resolve_name
 
@@ -77,26 +78,7 @@ def test_page_of_limits_has_the_values_of_the_code():
         assert round(value / UNITS[unit], 1) == float(number.replace(",", "")), what
 
 
-def readme_table(heading: str) -> list[list[str]]:
-    """The cells of the table in a section of the README, without its head."""
-    text = (ROOT / "README.md").read_text(encoding="utf-8")
-    section = text.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    return [row.split(" | ") for row in re.findall(r"^\| (.+) \|$", section, re.MULTILINE)[1:]]
-
-
-def test_readme_has_the_figures_of_the_benchmarks():
-    files = [path for path in ROOT.glob("docs/benchmarks/*.json") if path.stem in ("sdk", "large")]
-    results = [figure for path in files for figure in json.loads(path.read_text(encoding="utf-8"))["figures"]]
-    figures = {(figure["case"], figure["server"]): figure for figure in results}
-    rows = readme_table("Performance")
-    assert rows
-    for case, *cells in rows:
-        assert (case, "bleepstore") in figures
-        for server, cell in zip(("bleepstore", "minio", "seaweedfs"), cells, strict=True):
-            if (case, server) not in figures:
-                assert cell == "not measured", (case, server)
-                continue
-            value = figures[case, server]["value"]
-            unit = figures[case, server]["unit"]
-            number = f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
-            assert cell.replace(" ", "") == number + unit, (case, server)
+def test_tables_of_benchmarks_show_the_results_of_one_commit():
+    command = [sys.executable, ROOT / "tests/performance/report.py", "--check"]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr

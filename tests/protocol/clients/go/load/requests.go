@@ -26,23 +26,16 @@ const timeout = 30 * time.Second
 
 var ctx = context.Background()
 
-// The shares are the defaults of `warp mixed`: 45 % GET, 30 % HEAD, 15 % PUT and 10 % DELETE.
-var mix = []string{
-	"put", "get", "head", "get", "head", "get", "put", "get", "head", "delete",
-	"get", "head", "get", "put", "get", "head", "get", "head", "get", "delete",
-}
-
 // Requests sends the requests of all clients. Each client has a copy of the random body.
 type Requests struct {
-	core      *minio.Core
-	body      []byte
-	options   minio.PutObjectOptions
-	run       string      // part of new keys, so that a PUT never replaces an object
-	deletable chan string // keys that the mixed load has written
+	core    *minio.Core
+	body    []byte
+	options minio.PutObjectOptions
+	run     string // part of new keys, so that a PUT never replaces an object
 }
 
 func prepare() (*Requests, error) {
-	if !slices.Contains([]string{"fill", "get", "get-once", "head", "put", "put-get", "mixed"}, *operation) {
+	if !slices.Contains([]string{"fill", "get", "get-once", "put"}, *operation) {
 		return nil, fmt.Errorf("unknown operation %q, see -help", *operation)
 	}
 	address, err := url.Parse(*endpoint)
@@ -50,7 +43,7 @@ func prepare() (*Requests, error) {
 		return nil, err
 	}
 	secure := address.Scheme == "https"
-	r := &Requests{run: rand.Text()[:8], deletable: make(chan string, 1<<16)}
+	r := &Requests{run: rand.Text()[:8]}
 	if sendsBodies() {
 		r.body = make([]byte, *size)
 		rand.Read(r.body)
@@ -79,17 +72,14 @@ func prepare() (*Requests, error) {
 	return r, err
 }
 
-func sendsBodies() bool { return !slices.Contains([]string{"get", "get-once", "head"}, *operation) }
+func sendsBodies() bool { return *operation == "fill" || *operation == "put" }
 
 // chooseKind sets the options with which the SDK sends bodies as -kind says.
 func (r *Requests) chooseKind(secure bool) error {
 	switch *kind {
-	case "chunks", "chunks-trailer":
+	case "chunks":
 		if secure && sendsBodies() {
 			return errors.New("minio-go signs chunks only over HTTP, choose another -kind")
-		}
-		if *kind == "chunks-trailer" {
-			r.options.Checksum = minio.ChecksumCRC32C
 		}
 	case "hash":
 		r.options.DisableContentSha256 = true
@@ -126,43 +116,15 @@ func newTransport() (*http.Transport, error) {
 
 // send sends one request, checks the reply, and returns the length of its body.
 func (r *Requests) send(number int64, body, buffer []byte) (int64, error) {
-	name := *operation
-	if name == "mixed" {
-		name = mix[number%int64(len(mix))]
-	}
-	switch name {
+	switch *operation {
 	case "fill":
 		return 0, r.put(filledKey(number), body)
 	case "get":
 		return r.get(filledKey(random.Int64N(*objects)), buffer)
 	case "get-once":
 		return r.get(filledKey(number), buffer)
-	case "head":
-		info, err := r.core.StatObject(ctx, *bucket, filledKey(random.Int64N(*objects)), minio.StatObjectOptions{})
-		if err != nil {
-			return 0, err
-		}
-		return 0, checkLength(info.Size)
-	case "delete": // It waits for a PUT, so that the shares are the same for all servers.
-		select {
-		case key := <-r.deletable:
-			return 0, r.core.RemoveObject(ctx, *bucket, key, minio.RemoveObjectOptions{})
-		case <-time.After(timeout):
-			return 0, errors.New("no PUT has ended, so no object can be deleted")
-		}
 	}
-	key := fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number)
-	err := r.put(key, body)
-	if err == nil && name == "put-get" {
-		return r.get(key, buffer)
-	}
-	if *operation == "mixed" {
-		select {
-		case r.deletable <- key:
-		default:
-		}
-	}
-	return 0, err
+	return 0, r.put(fmt.Sprintf("%s/%d/new-%s/%07d", *prefix, *size, r.run, number), body)
 }
 
 // put first changes each MiB of the body. Otherwise a server that deduplicates blocks would store almost nothing.

@@ -1,8 +1,6 @@
 #!/usr/bin/env python3
 """Measures the resident memory of an idle server on several Pythons, next to that of the bare interpreter.
 
-    python tests/performance/idle_memory.py ENVIRONMENT...
-
 Each argument is a virtual environment with BleepStore. The server has one worker and reads a YAML file. It is
 measured after its start, and again after a health check, ``bleepstore status``, and one PUT and one GET of
 10 MiB. A first run writes the bytecode files, and is not measured.
@@ -10,26 +8,20 @@ measured after its start, and again after a health check, ``bleepstore status``,
 
 from __future__ import annotations
 
-import argparse
 import os
 import shlex
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
+from urllib.request import urlopen
 
-import httpx
-
-sys.path.append(str(Path(__file__).resolve().parents[2]))
-
+from bench import Bench, arguments
 from processes import memory
 
 from tests.support.server import ServerProcess
 
 BODY = bytes(10 * 1024 * 1024)
-REST = 4.0
-"""Seconds without requests after which a server is idle."""
 
 
 def bare_interpreter(python: Path) -> tuple[str, int]:
@@ -43,7 +35,7 @@ def bare_interpreter(python: Path) -> tuple[str, int]:
 
 
 def use(server: ServerProcess) -> None:
-    httpx.get(f"{server.url}/_bleepstore/health/ready").raise_for_status()
+    urlopen(f"{server.url}/_bleepstore/health/ready").close()
     server.run("status")
     server.s3.create_bucket(Bucket="bucket")
     server.s3.put_object(Bucket="bucket", Key="large", Body=BODY)
@@ -67,18 +59,21 @@ def idle_server(rest: float) -> tuple[int, int]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("environments", type=Path, nargs="+", metavar="ENVIRONMENT")
+    parser = arguments(__doc__, [])
+    parser.add_argument("--environments", type=Path, nargs="+", required=True)
+    parser.add_argument("--idle", type=float, default=4.0, help="seconds after which a server is idle")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    print("| Python | bare interpreter | idle | idle after the first use |\n|---|--:|--:|--:|")
-    for environment in options.environments:
-        programs = environment.absolute() / "bin"
-        os.environ["BLEEPSTORE_COMMAND"] = shlex.quote(str(programs / "bleepstore"))
-        idle_server(rest=0)
-        version, bare = bare_interpreter(programs / "python")
-        sizes = [f"{size / 1e6:.1f} MB" for size in (bare, *idle_server(REST))]
-        print(f"| {version} | {' | '.join(sizes)} |")
+    with Bench(options) as bench:
+        for environment in options.environments:
+            programs = environment.absolute() / "bin"
+            os.environ["BLEEPSTORE_COMMAND"] = shlex.quote(str(programs / "bleepstore"))
+            idle_server(rest=0)
+            version, bare = bare_interpreter(programs / "python")
+            started, used = idle_server(options.idle)
+            sizes = {"bare interpreter": bare, "after the start": started, "after the first use": used}
+            for column, size in sizes.items():
+                bench.record("resident", f"Python {version}", column, size / 1e6, "MB")
 
 
 if __name__ == "__main__":
