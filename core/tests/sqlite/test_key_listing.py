@@ -125,6 +125,9 @@ def test_entry_has_the_properties_of_its_object(
         [(key.encode(), owner, dump_attributes(stored)) for key, (owner, stored) in objects.items()],
     )
     page = objects_page(db, 2, "", delimiter, "", 1000)
+    with patch.object(key_listing, "MAX_SHORT_BLOCKS", 0 if delimiter else 1):
+        mixed_page = objects_page(db, 2, "", delimiter, "", 1000)
+    assert list(mixed_page.entries) == list(page.entries)
     for entry in page.entries:
         if not isinstance(entry, str):
             owner, stored = objects[entry.key]
@@ -268,6 +271,26 @@ def test_cost_of_a_page_of_uploads_does_not_depend_on_the_pages_before(new_datab
         return counted.count
 
     assert steps(4900) <= steps(10) * 1.1
+
+
+@pytest.mark.parametrize("limit", [2, 3, 5, 6, 7])
+def test_run_of_common_prefixes_has_only_pending_uploads_of_the_bucket(
+    new_database: NewDatabase, limit: int
+) -> None:
+    db = new_database()
+    pending = [(2, key, None) for key in ("a/1", "b/1", "c/1", "c/2", "f/1", "g", "h/1")]
+    others = [(2, "d/completed", b"\x01N"), (3, "e/other-bucket", None)]
+    db.executemany(
+        "INSERT INTO uploads (id, bucket_id, key, owner, initiator, created, attributes, generation, "
+        """segments, completed) VALUES (?, ?, ?, 'o', 'i', 0, '[{},{},"STANDARD",null]', 0, 1, ?)""",
+        [(key, bucket, key.encode(), completed) for bucket, key, completed in pending + others],
+    )
+
+    page = uploads_page(db, 2, "", "/", ("", ""), limit)
+
+    shown = [entry if isinstance(entry, str) else entry.key for entry in page.entries]
+    assert shown == ["a/", "b/", "c/", "f/", "g", "h/"][:limit]
+    assert page.truncated is (limit < 6)
 
 
 def test_key_that_is_deleted_while_a_page_is_read_is_skipped(new_database: NewDatabase) -> None:

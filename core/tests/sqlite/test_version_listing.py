@@ -16,13 +16,15 @@ ATTRIBUTES = '[{},{},"STANDARD",null]'
 
 def fill(db: sqlite3.Connection, chance: random.Random) -> list[tuple[str, int]]:
     """Keys with many delimiters and some versions each. Returns keys and positions in listing order."""
-    keys = {"".join(chance.choices("ab/", k=chance.randint(1, 5))) for _ in range(chance.randint(1, 40))}
+    keys = {"".join(chance.choices("ab/é", k=chance.randint(1, 5))) for _ in range(chance.randint(1, 40))}
     rows: list[tuple[str, int]] = []
     for key in sorted(keys):
         places = range(len(rows) + 1, len(rows) + 1 + chance.randint(1, 6))
+        is_deleted = chance.random() < 0.3  # then all its rows are in `history`
         for seq in places:
+            table = "current" if seq == places[-1] and not is_deleted else "history"
             db.execute(
-                f"INSERT INTO {'current' if seq == places[-1] else 'history'} "
+                f"INSERT INTO {table} "
                 "(bucket_id, key, seq, version, size, etag, modified, owner, attributes) "
                 "VALUES (1, ?, ?, ?, 1, 'e', 1, 'o', ?)",
                 (key.encode(), seq, place_id(seq), ATTRIBUTES),
@@ -36,7 +38,7 @@ def rolled_up(rows: list[tuple[str, int]], prefix: str, delimiter: str) -> list[
     entries: list[str | tuple[str, int]] = []
     for key, seq in rows:
         delimiter_at = key.find(delimiter, len(prefix)) if delimiter else -1
-        entry = (key, seq) if delimiter_at < 0 else key[: delimiter_at + 1]
+        entry = (key, seq) if delimiter_at < 0 else key[: delimiter_at + len(delimiter)]
         if key.startswith(prefix) and entry not in entries[-1:]:
             entries.append(entry)
     return entries
@@ -50,7 +52,15 @@ def test_pages_of_versions_are_those_of_a_sorted_list(
     db = new_database()
     chance = random.Random(seed)
     rows = fill(db, chance)
-    for prefix, delimiter in (("", ""), ("", "/"), ("a", "b"), ("a/", "/"), ("b", "")):
+    for prefix, delimiter in (
+        ("", ""),
+        ("", "/"),
+        ("a", "b"),
+        ("a/", "/"),
+        ("b", ""),
+        ("é", "é"),
+        ("", "/é"),
+    ):
         for limit in (1, 2, 3, 7, 100):
             after = ("", "")
             listed = []
@@ -64,3 +74,23 @@ def test_pages_of_versions_are_those_of_a_sorted_list(
                 truncated = page.truncated
 
             assert listed == rolled_up(rows, prefix, delimiter)
+
+
+def test_cost_of_common_prefixes_does_not_depend_on_their_versions(
+    new_database: Callable[[], sqlite3.Connection],
+) -> None:
+    def steps(keys: int) -> int:
+        db = new_database()
+        for table in ("current", "history"):
+            db.executemany(
+                f"INSERT INTO {table} (bucket_id, key, seq, size, etag, modified, owner, attributes) "
+                "VALUES (1, ?, 1, 1, 'e', 1, 'o', ?)",
+                [(f"{top}/{number:04}".encode(), ATTRIBUTES) for top in "abcd" for number in range(keys)],
+            )
+        counted: list[None] = []
+        db.set_progress_handler(lambda: counted.append(None), 1)
+        page = versions_page(db, 1, "", "/", ("", ""), 3)
+        assert page.entries == ["a/", "b/", "c/"]
+        return len(counted)
+
+    assert steps(1000) <= steps(20) * 1.1

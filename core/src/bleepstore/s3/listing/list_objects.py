@@ -165,11 +165,19 @@ def last_name(page: Listing[ObjectEntry] | Listing[VersionEntry]) -> str:
 
 
 def common_prefixes(page: Listing[T], write: Write) -> tuple[CommonPrefix, ...]:
+    """The common prefixes of a page as XML text. Shapes would take almost as long as reading the page."""
     if isinstance(page.entries, ObjectColumns):
         return ()
     prefixes = [entry for entry in page.entries if isinstance(entry, str)]
+    if not prefixes:
+        return ()
     needed = page_writer(prefixes, write)
-    return tuple(CommonPrefix(prefix=needed(prefix) if needed else prefix) for prefix in prefixes)
+    if needed:
+        prefixes = [escape(needed(prefix)) for prefix in prefixes]
+    opening = "<CommonPrefixes><Prefix>"
+    closing = "</Prefix></CommonPrefixes>"
+    text = opening + (closing + opening).join(prefixes) + closing
+    return cast(tuple[CommonPrefix, ...], Fragment(text))
 
 
 def page_writer(names: Iterable[str], write: Write) -> Write | None:

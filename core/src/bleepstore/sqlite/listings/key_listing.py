@@ -20,8 +20,9 @@ _UPLOADS = (
     "AND (key, created, id) > (?, ?, ?) AND key < ? ORDER BY key, created, id"
 )
 _WITHIN = "FROM current WHERE bucket_id = ?1 AND key >= ?2 AND key <"
-# Owner, and of the attributes the storage class, the checksum's algorithm and its type.
-_SAID = "json_array(owner, json_extract(attributes, '$[2]', '$[3][0]', '$[3][2]'))"
+# The storage class, the checksum's algorithm and its type.
+_ATTRIBUTES = "json_extract(attributes, '$[2]', '$[3][0]', '$[3][2]')"
+_SAID = f"json_array(owner, {_ATTRIBUTES})"
 # A GLOB pattern for attributes that end with the same values. These values have no characters that are
 # special in JSON or GLOB. Quotes inside of headers and metadata are escaped, so that only a storage class can
 # match between the commas.
@@ -51,37 +52,46 @@ SELECT json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_a
     json_group_array(seq)
 FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key BETWEEN ? AND ?
     ORDER BY key LIMIT ?)"""
-# Each key is the first one after the common prefix of the previous key. The last one has no common prefix, or
-# is NULL.
-_COMMON = "?4 + instr(substr(r.key, ?4 + 1), ?5)"
-_BEYOND = f"CAST(substr(r.key, 1, {_COMMON} + length(?5) - 1) || x'ff' AS BLOB)"
+# The common prefix of ``key``, or NULL. ?4 is the length of the listing's prefix, and ?5 is the delimiter.
+_PREFIX = "substr(key, 1, nullif(instr(substr(key, ?4 + 1), ?5), 0) + (?4 + length(?5) - 1))"
 
 
 def rolled_query(seek: str) -> str:
-    """The query of :func:`roll_up`. ``seek``: an expression for the first key from ``{0}`` on, or NULL."""
+    """The query of :func:`roll_up`. ``seek``: a query for the first ``key`` from ``{0}`` on."""
+    # Each row is the common prefix of the first key after all keys of the previous row. NULL ends the rows.
+    # Without `+ 0`, recent versions of SQLite compile the statement again for each new limit.
+    first = seek.format("?2")
+    following = seek.format("CAST(r.prefix || x'ff' AS BLOB)")
     return f"""
-    WITH RECURSIVE rolled (key) AS (
-        SELECT {seek.format("?2")}
+    WITH RECURSIVE rolled (prefix) AS (
+        SELECT (SELECT {_PREFIX} FROM ({first}))
         UNION ALL
-        SELECT {seek.format(_BEYOND)} FROM rolled r WHERE {_COMMON} > ?4 LIMIT ?6)
-    SELECT json_group_array(CAST(key AS TEXT)) FROM rolled"""
+        SELECT (SELECT {_PREFIX} FROM ({following})) FROM rolled r WHERE r.prefix IS NOT NULL LIMIT ?6 + 0)
+    SELECT json_group_array(CAST(prefix AS TEXT)) FROM rolled WHERE prefix IS NOT NULL"""
 
 
-_SEEK = (
-    "(SELECT c.key FROM current c WHERE c.bucket_id = ?1 AND c.key >= {0} AND c.key < ?3 "
-    "ORDER BY c.key LIMIT 1)"
-)
+_SEEK = "SELECT key FROM current WHERE bucket_id = ?1 AND key >= {0} AND key < ?3 ORDER BY key LIMIT 1"
 _ROLLED = rolled_query(_SEEK)
-# Objects and common prefixes, with one seek each. A common prefix is represented by its first object.
-_NEXT = f"CASE WHEN {_COMMON} > ?4 THEN {_BEYOND} ELSE CAST(r.key || x'00' AS BLOB) END"
+_ROLLED_UPLOADS = rolled_query(
+    "SELECT key FROM uploads WHERE bucket_id = ?1 AND completed IS NULL AND key >= {0} AND key < ?3 "
+    "ORDER BY key LIMIT 1"
+)
+# Objects and common prefixes, with one seek each. A row of `walked` is the position of the next seek: a
+# common prefix and the byte 0xFF, or a key and the byte 0. In the result, a common prefix is a string, and an
+# object is an array.
+_BEYOND = f"CAST(coalesce({_PREFIX} || x'ff', key || x'00') AS BLOB)"
+_NAME = "substr(beyond, 1, length(beyond) - 1)"
 _MIXED = f"""
-WITH RECURSIVE walked (key) AS (
-    SELECT {_SEEK.format("?2")}
+WITH RECURSIVE walked (beyond) AS (
+    SELECT (SELECT {_BEYOND} FROM ({_SEEK.format("?2")}))
     UNION ALL
-    SELECT {_SEEK.format(_NEXT)} FROM walked r WHERE r.key IS NOT NULL LIMIT ?6)
-SELECT json_group_array(json_array(
-    CAST(r.key AS TEXT), size, etag, modified, version, CASE WHEN {_COMMON} = ?4 THEN {_SAID} END))
-FROM walked r CROSS JOIN current ON bucket_id = ?1 AND current.key = r.key"""
+    SELECT (SELECT {_BEYOND} FROM ({_SEEK.format("beyond")})) FROM walked WHERE beyond IS NOT NULL
+    LIMIT ?6 + 0)
+SELECT max(beyond), json_group_array(CASE
+    WHEN key IS NULL THEN CAST({_NAME} AS TEXT)
+    ELSE json_array(CAST(key AS TEXT), size, etag, modified, owner, version, {_ATTRIBUTES}) END)
+FROM walked LEFT JOIN current ON bucket_id = ?1 AND key = CASE substr(beyond, -1) WHEN x'00' THEN {_NAME} END
+WHERE beyond IS NOT NULL"""
 MAX_SHORT_BLOCKS = 4
 """After this many in a row, objects and common prefixes alternate. Two queries per change are too slow."""
 MIXED_BLOCK = 1000
@@ -143,7 +153,10 @@ def objects_page(
         if keys:  # else the block begins with a common prefix
             start = keys[-1].encode() + b"\0"
         size = size * 4 if len(keys) == len(block) else SMALL_BLOCK
-        short_blocks = short_blocks + 1 if len(keys) < SMALL_BLOCK else 0
+        if len(keys) > SMALL_BLOCK:
+            short_blocks = 0
+        elif len(keys) < len(block):  # a common prefix ended the block
+            short_blocks += 1
 
 
 def _mixed(
@@ -156,15 +169,9 @@ def _mixed(
 ) -> tuple[list[ObjectEntry | str], bytes]:
     """The next ``size`` objects and common prefixes, and the key at which the rest begins."""
     values = (within[0], start, within[1], len(prefix), delimiter, size)
-    entries: list[ObjectEntry | str] = []
-    for key, length, etag, modified, version, said in _loads(db.execute(_MIXED, values).fetchone()[0]):
-        if (rolled := common_prefix(key.encode(), prefix, delimiter)) is None:
-            entries.append(ObjectEntry(key, length, etag, modified, said[0], version, *said[1]))
-            start = key.encode() + b"\0"
-        else:
-            entries.append(rolled.decode())
-            start = successor(rolled)
-    return entries, start
+    beyond, rows = db.execute(_MIXED, values).fetchone()
+    entries = [row if isinstance(row, str) else ObjectEntry(*row[:-1], *row[-1]) for row in _loads(rows)]
+    return entries, beyond or start
 
 
 def _joined(found: list[ObjectColumns | ObjectEntry | str]) -> Sequence[ObjectEntry | str]:
@@ -191,15 +198,11 @@ def roll_up(
 ) -> tuple[list[str], bytes]:
     """The common prefixes at the beginning, with one seek each, and the key at which the rest begins."""
     bucket, end = within
-    found: list[str] = []
     values = (bucket, start, end, len(prefix), delimiter, room)
-    for key in _loads(db.execute(query, values).fetchone()[0]):
-        rolled = None if key is None else common_prefix(key.encode(), prefix, delimiter)
-        if rolled is None:
-            break
-        found.append(rolled.decode())
-        start = successor(rolled)
-    return found, start
+    prefixes: list[str] = _loads(db.execute(query, values).fetchone()[0])
+    if prefixes:
+        start = successor(prefixes[-1].encode())
+    return prefixes, start
 
 
 def _block(db: sqlite3.Connection, bucket: int, start: bytes, end: bytes, size: int) -> ObjectColumns:
@@ -255,8 +258,13 @@ def uploads_page(
                 return Listing(entries=entries, truncated=True)
             rolled = common_prefix(row[2], first, split)
             if rolled is not None:  # seek past its keys
+                follows_prefix = bool(entries) and isinstance(entries[-1], str)
                 entries.append(rolled.decode())
                 start = successor(rolled)
+                if follows_prefix:  # more are likely, and one statement finds them all
+                    remaining = limit - len(entries)
+                    more, start = roll_up(db, _ROLLED_UPLOADS, (bucket, end), first, split, start, remaining)
+                    entries += more
                 break
             entries.append(upload_record(row))
         else:

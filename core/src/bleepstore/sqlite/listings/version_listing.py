@@ -36,17 +36,11 @@ _BLOCK = f"""
         CAST(key AS TEXT), seq, version, latest, marker, size, etag, modified, owner, json(said)))
     FROM ({" UNION ALL ".join(table + after for after in _AFTER for table in _TABLES)}
           ORDER BY key, seq DESC LIMIT ?5)"""
-# The lower one of the next keys in both tables.
-_NEXT = (
-    "nullif(min("
-    + ", ".join(
-        f"coalesce((SELECT key FROM {table} WHERE bucket_id = ?1 AND key >= {{0}} AND key < ?3 "
-        "ORDER BY key LIMIT 1), x'ffffffff')"
-        for table in ("current", "history")
-    )
-    + "), x'ffffffff')"
+_KEYS = " UNION ALL ".join(
+    f"SELECT key FROM {table} WHERE bucket_id = ?1 AND key >= {{0}} AND key < ?3"
+    for table in ("current", "history")
 )
-_ROLLED = rolled_query(_NEXT)
+_ROLLED = rolled_query(f"{_KEYS} ORDER BY key LIMIT 1")
 _SEQ = " UNION ALL ".join(
     f"SELECT seq FROM {table} WHERE bucket_id = ?1 AND key = ?2 AND version IS ?3"
     for table in ("current", "history")
