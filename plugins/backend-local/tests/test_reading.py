@@ -435,3 +435,13 @@ async def test_blob_that_leaves_the_cache_during_a_read_is_read_completely(
 
     monkeypatch.setattr(reading, "read_cached", read_cached)
     assert await read(blob, start) == data[start:]
+
+
+async def test_rest_of_less_than_a_block_is_part_of_the_last_piece(way, storage, put):
+    data = DATA[: MIB + 256]
+    reader = await storage.open(await put(data))
+    pieces = [piece async for piece in reader]
+    await reader.close()
+
+    assert b"".join(pieces) == data
+    assert len(pieces[-1]) > BLOCK

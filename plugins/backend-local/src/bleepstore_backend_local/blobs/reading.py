@@ -55,7 +55,8 @@ class LocalReader(BlobReader):
         self._start = start
         self._end = end
         self._reads_ahead = False
-        self._first_piece = b""
+        self._piece = b""
+        """The piece that was read and checked, and is yielded next."""
         self._sums: array[int] = array("I")
         self._running: asyncio.Future[bytes] | None = None
         """The latest read in a thread."""
@@ -82,7 +83,7 @@ class LocalReader(BlobReader):
                 trailer = file_calls.pread(file, trailer_size(blob.size) + 1, blob.size)
             reader._sums = read_trailer(trailer, blob.size, blob.name)
             if end > start:
-                reader._first_piece = reader._read(start - start % BLOCK)
+                reader._piece = reader._read(start - start % BLOCK)
         except BaseException:
             reader.release()
             raise
@@ -95,7 +96,7 @@ class LocalReader(BlobReader):
         reader = cls.open(path, blob, 0, None)
         with faults(blob.name):
             reader.release()
-        return reader._first_piece
+        return reader._piece
 
     @classmethod
     def open_cached(cls, path: Path | str, blob: Blob, start: int, length: int | None) -> LocalReader | None:
@@ -121,9 +122,9 @@ class LocalReader(BlobReader):
             trailer = memoryview(bytearray(trailer_size(blob.size) + 1))
             size = read_cached(file, trailer, blob.size)
             reader._sums = read_trailer(bytes(trailer[:size]), blob.size, blob.name)
-            reader._first_piece = reader._read_cached(start - start % BLOCK)
+            reader._piece = reader._read_cached(start - start % BLOCK)
 
-        if reader._first_piece:
+        if reader._piece:
             return reader
         reader.release()
         return None
@@ -131,14 +132,18 @@ class LocalReader(BlobReader):
     @property
     def has_whole_span(self) -> bool:
         """Whether the first piece contains the whole span. Ask before the iteration."""
-        return self._start + len(self._first_piece) >= self._end
+        return self._start + len(self._piece) >= self._end
 
-    def _piece_length(self, at: int, max_length: int) -> int:
+    def _piece_length(self, at: int, usual_length: int) -> int:
         """Number of bytes to read for the piece at ``at``."""
         # Only whole blocks can be checked, so the last one is read beyond the end of the span.
         end_of_block = (self._end + BLOCK - 1) // BLOCK * BLOCK
         end = min(end_of_block, self._blob.size)
-        return min(max_length, end - at)
+        remaining = end - at
+        # Less than a block is not worth another read. An encrypted blob of 1 MiB has such a rest: its tags.
+        if remaining < usual_length + BLOCK:
+            return remaining
+        return usual_length
 
     def _checked(self, data: bytes, at: int) -> bytes:
         """Check the piece at ``at``, where a block begins, and return its part in the span.
@@ -185,27 +190,25 @@ class LocalReader(BlobReader):
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the pieces. All except the last end with a block."""
-        piece = self._first_piece
-        self._first_piece = b""
         at = self._start
         tries_cache = self.may_use_event_loop and read_cached is not None and not self._from_disk
         misses = 0
 
-        while piece:
-            at += len(piece)
+        while self._piece:
+            at += len(self._piece)
             running = None
             if at < self._end and not tries_cache:
                 # Read the next piece while this one is sent.
                 running = self._read_in_thread(at)
                 self._running = running
 
-            yield piece
+            yield self._take_piece()
             if at >= self._end:
                 return
 
             if running is None:
-                piece = self._read_cached(at)
-                if piece:
+                self._piece = self._read_cached(at)
+                if self._piece:
                     misses = 0
                     continue
                 misses += 1
@@ -214,7 +217,14 @@ class LocalReader(BlobReader):
                 self._running = running
 
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
-            piece = await asyncio.shield(running)
+            self._piece = await asyncio.shield(running)
+
+    def _take_piece(self) -> bytes:
+        # The generator keeps no reference. So the memory of a piece that was decrypted is free for the next
+        # read while it is still in the cache of the processor.
+        piece = self._piece
+        self._piece = b""
+        return piece
 
     async def close(self) -> None:
         """Close the file after the running read. Idempotent."""
