@@ -20,6 +20,7 @@ from botocore.exceptions import BotoCoreError, CredentialRetrievalError
 
 from bleepstore_backend_aws.proxy_replies import detect_proxy_replies
 from bleepstore_backend_aws.settings import AwsBackupSettings, AwsSettings
+from bleepstore_backend_aws.timestamps import use_fast_parser
 
 SLOW_SECONDS = 60
 """Timeout in seconds of calls that process a whole large object."""
@@ -155,6 +156,7 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
     client.meta.events.register("after-call.s3", functools.partial(_check_renewal, session))
     client.meta.events.register_last("before-call.s3", _send_at_once)
     detect_proxy_replies(client)
+    use_fast_parser(client)
     for operation in _WITH_EXPIRES:
         client.meta.events.register(f"before-parameter-build.s3.{operation}", _take_expires)
         client.meta.events.register(f"before-call.s3.{operation}", _put_expires)
