@@ -96,6 +96,10 @@ class Spool:
         self._md5 = hashlib.md5(usedforsecurity=False)
         self._digest: bytes | None = None
 
+    @property
+    def is_in_memory(self) -> bool:
+        return self._file is None
+
     def keep(self, data: bytes) -> bool:
         """Append in memory, on the event loop. If it returns ``False``, call :meth:`spill` instead."""
         if self._file is not None or self.size + len(data) > SMALL or not self._budget.take(len(data)):

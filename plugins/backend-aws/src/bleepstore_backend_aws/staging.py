@@ -38,6 +38,8 @@ from bleepstore_backend_aws.uploading import Upload
 AHEAD = 2
 """Number of parts of one write that are sent at the same time."""
 MAX_PARTS = 10_000
+MIN_THREAD_BYTES = 128 * 1024
+"""A smaller body is hashed on the event loop, because a switch to a thread would cost more."""
 _STEP = 1000
 """If the size is unknown, the part size doubles after each 1,000 parts, so that 10,000 parts hold 8 TiB."""
 
@@ -191,6 +193,9 @@ class AwsBody(AwsObject):
             while self._sending:
                 await asyncio.wait(self._sending, return_when=asyncio.FIRST_COMPLETED)
                 self._look()
+        elif self.size < MIN_THREAD_BYTES and self._spool.is_in_memory:
+            await self.finish()  # raises the error of an earlier call
+            self.fingerprint = self.seal_blocking()
         return await super().seal()
 
     def seal_blocking(self) -> str:
