@@ -169,3 +169,37 @@ def test_changed_ciphertext_is_refused_even_if_the_metadata_has_its_size(change)
 def test_blob_that_ends_early_is_refused():
     with pytest.raises(Damaged, match="truncated"):
         read(STORED[:-1], 0, 3 * BLOCK, size=len(STORED))
+
+
+def test_damage_that_the_backend_reports_after_its_last_piece_is_raised(monkeypatch):
+    async def pieces(self):
+        yield self.data
+        raise Damaged("noticed at the end")
+
+    monkeypatch.setattr(Pieces, "__aiter__", pieces)
+    with pytest.raises(Damaged, match="at the end"):
+        read(STORED, 0, 3 * BLOCK)
+
+
+@pytest.mark.parametrize(
+    "piece", [15, STORED_BLOCK - 1, STORED_BLOCK, STORED_BLOCK + 1, 2 * STORED_BLOCK + 8]
+)
+def test_pieces_that_end_at_or_in_a_tag_return_the_bytes(piece):
+    data = DATA[: 2 * BLOCK + 5]
+    stored = KEY.cipher(NAME).encrypt_all(data)
+    assert read(stored, 0, len(data), piece=piece) == data
+
+
+def test_no_byte_of_a_changed_block_is_yielded():
+    stored = flipped(STORED_BLOCK + 5)
+    received = []
+
+    async def run():
+        blob = Blob(name=NAME, size=len(stored))
+        reader = await DecryptingReader.open(Stored(stored, 999), KEY.cipher(NAME), blob, 0, 3 * BLOCK)
+        async for piece in reader:
+            received.append(piece)
+
+    with pytest.raises(Damaged):
+        asyncio.run(run())
+    assert b"".join(received) == DATA[:BLOCK]

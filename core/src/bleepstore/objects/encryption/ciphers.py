@@ -18,11 +18,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache
-from io import BytesIO
 from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.metadata.encryption import BLOCK, TAG, Encryption
 from bleepstore.storage import Buffer, Damaged
+from bleepstore.storage.piece_memory import PieceMemory
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -149,11 +149,13 @@ def _each(
 ) -> bytes:
     """Encrypt or decrypt blocks into one result. Joining them would take a third as long as AES."""
     last = first + len(blocks) - 1 if ends else None
-    result = BytesIO(bytes(sum(map(len, blocks)) + growth * len(blocks)))  # ``getvalue`` needs no copy
-    with result.getbuffer() as output:
+    result = PieceMemory(sum(map(len, blocks)) + growth * len(blocks))
+    with result.free() as output:
         end = 0
         for number, block in enumerate(blocks, first):
-            start, end = end, end + len(block) + growth
-            with output[start:end] as place:
-                convert(number.to_bytes(12), block, _LAST if number == last else _MORE, place)
-    return result.getvalue()
+            start = end
+            end += len(block) + growth
+            convert(number.to_bytes(12), block, _LAST if number == last else _MORE, output[start:end])
+    # The memory was not cleared. Each call has filled its part, or has raised an exception.
+    result.filled = end
+    return result.take()

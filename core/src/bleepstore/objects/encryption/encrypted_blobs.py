@@ -5,7 +5,7 @@ Both run on the event loop: a piece of 1 MiB takes about 0.2 ms.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 
 from bleepstore.metadata.encryption import BLOCK, encrypted_size
@@ -97,10 +97,17 @@ class DecryptingReader(BlobReader):
         return reader
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
-        piece, self._first = self._first, b""
-        yield piece
+        yield self._take_first()
         while self._next * BLOCK < self._end:
             yield await self._read()
+        # Let the backend's generator end. Otherwise the event loop would start a task to close it.
+        await anext(self._pieces, None)
+
+    def _take_first(self) -> bytes:
+        # A variable in the generator would keep this piece in memory until the end of the span.
+        piece = self._first
+        self._first = b""
+        return piece
 
     async def _read(self) -> bytes:
         """The next plain piece, which is not empty. Raises StorageFault."""
@@ -114,15 +121,22 @@ class DecryptingReader(BlobReader):
                 return plain[max(self._start - first * BLOCK, 0) : self._end - first * BLOCK]
         raise Damaged(f"blob {self._blob.name} is truncated")
 
-    def _blocks(self, view: memoryview) -> Iterator[Buffer]:
+    def _blocks(self, view: memoryview) -> list[Buffer]:
         """The encrypted blocks that end in this piece."""
-        while view:
-            missing = min(self._blob.size - self._next * STORED_BLOCK, STORED_BLOCK) - len(self._rest)
-            if len(view) < missing:
-                self._rest += view
-                return
-            yield self._rest + view[:missing] if self._rest else view[:missing]
-            self._next, self._rest, view = self._next + 1, b"", view[missing:]
+        blocks = list[Buffer]()
+        if self._rest:
+            missing = STORED_BLOCK - len(self._rest)
+            blocks.append(self._rest + view[:missing])
+            view = view[missing:]
+        blocks += split(view, STORED_BLOCK)
+
+        self._rest = b""
+        if blocks:
+            last_start = (self._next + len(blocks) - 1) * STORED_BLOCK
+            if len(blocks[-1]) < min(self._blob.size - last_start, STORED_BLOCK):
+                self._rest = bytes(blocks.pop())  # a view would keep the whole piece in memory
+        self._next += len(blocks)
+        return blocks
 
     async def close(self) -> None:
         await self._reader.close()
