@@ -84,3 +84,15 @@ async def test_signature_of_unsorted_values_allows_no_other_query(authenticator,
     with pytest.raises(S3Error) as raised:
         await authenticator.authenticate(x)
     assert raised.value.code == "SignatureDoesNotMatch"
+
+
+async def test_url_may_be_signed_in_the_order_in_which_it_is_sent(authenticator, make_request):
+    credential = quote(f"{ACCESS_KEY}/{SCOPE}", safe="")
+    query = f"prefix=a&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential={credential}&X-Amz-Date={DATE}"
+    query += "&X-Amz-SignedHeaders=host&X-Amz-Expires=60"
+    request = "\n".join(["GET", "/b", query, "host:localhost\n", "host", UNSIGNED])
+    signature = sign(signing_key(SECRET_KEY, DATE[:8], "us-east-1"), string_to_sign(DATE, SCOPE, request))
+
+    x = make_request("GET", f"/b?{query}&X-Amz-Signature={signature}", {"host": "localhost"})
+
+    assert await authenticator.authenticate(x) is not None

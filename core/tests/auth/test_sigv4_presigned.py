@@ -7,9 +7,11 @@ The messages that these tests compare are AWS's wording.
 import hashlib
 import re
 from typing import Any
+from unittest.mock import Mock
 from urllib.parse import parse_qsl, quote
 
 import pytest
+from bleepstore.auth.signatures.canonical import string_to_sign
 from bleepstore.auth.signatures.signature_times import SKEW
 from bleepstore.auth.signatures.sigv4 import WEEK
 from bleepstore.errors import S3Error
@@ -153,6 +155,44 @@ async def test_repeated_signing_parameter_is_refused(
     with pytest.raises(S3Error) as raised:
         await authenticator.authenticate(x)
     assert raised.value.status in (400, 403)
+
+
+@pytest.mark.parametrize(
+    "order",
+    [
+        pytest.param("Algorithm Credential Date Expires SignedHeaders Signature", id="botocore"),
+        pytest.param("Algorithm Credential Date SignedHeaders Expires Signature", id="awscrt"),
+        pytest.param("Algorithm Credential Date Expires Signature SignedHeaders", id="aws-sdk-js"),
+    ],
+)
+async def test_url_of_an_sdk_is_hashed_once(
+    authenticator: Any, make_request: Any, presigned: Any, monkeypatch: pytest.MonkeyPatch, order: str
+) -> None:
+    target = presigned("GET", "/b/k?versionId=1")
+    values = dict(part.split("=") for part in target.partition("?")[2].split("&"))
+    names = ["versionId", *(f"X-Amz-{name}" for name in order.split())]
+    query = "&".join(f"{name}={values[name]}" for name in names)
+    hashing = Mock(wraps=string_to_sign)
+    monkeypatch.setattr("bleepstore.auth.signatures.sigv4_verification.string_to_sign", hashing)
+
+    authentication = await authenticator.authenticate(make_request("GET", f"/b/k?{query}", HOST))
+
+    assert authentication is not None
+    assert hashing.call_count == 1
+
+
+@pytest.mark.parametrize("added", ["versionId=1", "X-Amz-Signature={signature}&versionId=1", "a", "z="])
+async def test_signature_in_the_middle_covers_the_parameters_after_it(
+    authenticator: Any, make_request: Any, presigned: Any, added: str
+) -> None:
+    target = presigned("GET", "/b/k")
+    signature = dict(parse_qsl(target.partition("?")[2]))["X-Amz-Signature"]
+
+    x = make_request("GET", f"{target}&{added.format(signature=signature)}", HOST)
+    with pytest.raises(S3Error) as raised:
+        await authenticator.authenticate(x)
+
+    assert raised.value.code == "SignatureDoesNotMatch"
 
 
 async def test_only_the_first_signature_in_the_query_counts(

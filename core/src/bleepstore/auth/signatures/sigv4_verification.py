@@ -97,25 +97,35 @@ def verify(x: Exchange, claim: Claim) -> bool:
 
     Raises S3Error SignatureDoesNotMatch.
     """
-    if _is_signed_as_sent(x, claim):
+    # SDKs send the canonical form, except for the order of the parameters in a presigned URL. So that form
+    # usually need not be computed.
+    query = _sorted_without_signature(x.raw_query, claim.signature) if claim.presigned else x.raw_query
+    if _is_signed_as_sent(x, claim, query):
         return False  # the signature is valid, and a `+` is a plus
+
+    if claim.presigned:
+        # A client may also sign the parameters in the order in which it sends them.
+        sent_query = x.raw_query.removesuffix(f"&X-Amz-Signature={claim.signature}")
+        if sent_query != query and _is_signed_as_sent(x, claim, sent_query):
+            return False
     return _verify_all_forms(x, claim)
 
 
-def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
-    """Whether the signature matches the request exactly as it was sent."""
-    # SDKs send the canonical form, so it usually does, and the canonical form need not be computed. This is
-    # safe: no part of a request can contain a line break, so two different requests never have the same text.
-    signer = claim.signer
-    query = x.raw_query
-    if claim.presigned:
-        query, _, signature = query.rpartition("&X-Amz-Signature=")
-        # The signature must be the last parameter. Otherwise those after it would escape the comparison.
-        if signature != claim.signature:
-            return False
-        if signer.token:
-            query = _with_sorted_token(query)
+def _sorted_without_signature(raw_query: str, signature: str) -> str:
+    """The parameters of a presigned URL as they were sent, but sorted. Only one signature is left out."""
+    parameters = raw_query.split("&")
+    unsigned = f"X-Amz-Signature={signature}"
+    if unsigned in parameters:
+        parameters.remove(unsigned)
+    parameters.sort()
+    return "&".join(parameters)
 
+
+def _is_signed_as_sent(x: Exchange, claim: Claim, query: str) -> bool:
+    """Whether the signature matches ``query`` and the rest of the request exactly as it was sent."""
+    # This is safe: no part of a request can contain a line break, so two different requests never have the
+    # same text.
+    signer = claim.signer
     headers = x.headers
     header_lines = ""
     for name in signer.names:
@@ -124,15 +134,6 @@ def _is_signed_as_sent(x: Exchange, claim: Claim) -> bool:
     path = x.root_path + x.raw_path
     request = canonical_request(x.method, path, query, header_lines, signer.signed, claim.payload)
     return _matches(claim, string_to_sign(claim.date, signer.scope, request))
-
-
-def _with_sorted_token(query: str) -> str:
-    """The query with the token in its sorted place: botocore signs it there, but sends it last."""
-    before_token, token_name, token = query.rpartition("&X-Amz-Security-Token=")
-    before_headers, headers_name, headers = before_token.rpartition("&X-Amz-SignedHeaders=")
-    if not headers_name:
-        return query
-    return f"{before_headers}{token_name}{token}{headers_name}{headers}"
 
 
 def _matches(claim: Claim, text: str) -> bool:

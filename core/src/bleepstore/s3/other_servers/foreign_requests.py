@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Set
 from functools import partial
 
+from bleepstore.auth.signatures.presigned_headers import NO_HEADER_PARAMETERS
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply
 from bleepstore.s3.authorization import authorize, load
@@ -45,7 +46,7 @@ from bleepstore.s3.router import OperationTable
 
 _READS = ("GET", "HEAD")
 _FORCE_DELETE = f"{TIGRIS_PREFIX}force-delete"
-_USUAL = KNOWN_PARAMETERS | {"uploadId", "x-id"}
+_USUAL = KNOWN_PARAMETERS | NO_HEADER_PARAMETERS | {"uploadId"}
 """Query names that are never refused. Most requests have no others."""
 _CHECKED = frozenset(PARAMETERS.keys() - KNOWN_PARAMETERS - {"versionId"})
 _UNSIGNED_STS = (
