@@ -9,30 +9,41 @@ import socket
 
 from bleepstore.interprocess import system
 
-_DIGITS = 20
 _REFILL = 256
-_pool: list[str] = []
+_digits: list[str] = []
+_request_ids: list[str] = []
 # A forked process must not use the digits that it inherits, because its parent and siblings use them.
-system.after_fork(_pool.clear)
+system.after_fork(_digits.clear)
+system.after_fork(_request_ids.clear)
 
 
 def random_digits() -> str:
-    """20 random lower-case hex digits.
-
-    One call to the system creates many of them. Each call releases the interpreter lock, and under load,
-    getting the lock back takes ten times as long as the call.
-    """
+    """20 random lower-case hex digits."""
     try:
-        return _pool.pop()
+        return _digits.pop()
     except IndexError:
-        digits = os.urandom(_REFILL * _DIGITS // 2).hex()
-        _pool.extend(digits[at : at + _DIGITS] for at in range(_DIGITS, len(digits), _DIGITS))
-        return digits[:_DIGITS]
+        first, *rest = _random_words(10).split()
+        _digits.extend(rest)
+        return first
 
 
 def new_request_id() -> str:
     """16 upper-case hex digits, random."""
-    return random_digits()[:16].upper()
+    try:
+        return _request_ids.pop()
+    except IndexError:
+        first, *rest = _random_words(8).upper().split()
+        _request_ids.extend(rest)
+        return first
+
+
+def _random_words(size: int) -> str:
+    """Many groups of ``size`` random bytes in hex, separated by spaces.
+
+    Each call to the system releases the interpreter lock, and under load, getting the lock back takes ten
+    times as long as the call.
+    """
+    return os.urandom(_REFILL * size).hex(" ", size)
 
 
 def host_id() -> str:

@@ -282,9 +282,10 @@ class S3Entry:
     def _header_lines(self, reply: Reply, request_id: str) -> bytes:
         """The header lines of a reply. Raises S3Error InvalidArgument for invalid characters."""
         headers = reply.headers
-        # One check for all values is fast. Printable text cannot end a line and so add headers.
-        if headers and not "".join(headers.values()).isprintable():
-            _check_header_values(headers)
+        # A value that ends its line could add headers. One check for all values is fast.
+        values = "".join(headers.values())
+        if "\n" in values or "\r" in values or "\0" in values:
+            raise S3Error("InvalidArgument", "A header value must not contain control characters.")
 
         text = f"x-amz-request-id: {request_id}\r\n{self._id2_line}"
         spelling = S3_SPELLING.get
@@ -314,12 +315,6 @@ def _log_aborted(x: Exchange, error: Exception) -> None:
     text = f"{type(error).__name__}: {error}"
     unexpected = not isinstance(error, StorageFault)
     log.error("aborted the reply to request %s: %s", x.request_id, text, exc_info=unexpected)
-
-
-def _check_header_values(headers: Mapping[str, str]) -> None:
-    for value in headers.values():
-        if "\n" in value or "\r" in value or "\0" in value:
-            raise S3Error("InvalidArgument", "A header value must not contain control characters.")
 
 
 async def _send_stream(stream: BodyStream, length: int | None, writer: ReplyWriter) -> None:

@@ -165,7 +165,7 @@ class HttpProtocol(asyncio.Protocol):
 
     # --- bytes ----------------------------------------------------------------------------------
 
-    def data_received(self, data: bytes) -> None:
+    def data_received(self, data: bytes | memoryview) -> None:
         """Parse received bytes. If the connection is refused or lingering, discard them."""
         self.last_received = self.loop.time()
         if self.refused or self.lingering:
@@ -206,7 +206,7 @@ class HttpProtocol(asyncio.Protocol):
         # A request with "Connection: close" is answered even if more bytes follow it.
         self.parser.set_dangerous_leniencies(lenient_data_after_close=True)
 
-    def _feed(self, data: bytes) -> None:
+    def _feed(self, data: bytes | memoryview) -> None:
         while data:
             try:
                 self.parser.feed_data(data)

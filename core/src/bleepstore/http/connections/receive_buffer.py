@@ -51,7 +51,7 @@ class Receiver(asyncio.BufferedProtocol):
         http = self._http
         memory = self._memory
         if not self._in_place:
-            http.data_received(bytes(self._shared[:nbytes]))
+            http.data_received(self._shared[:nbytes])  # the parser copies what it passes on
             return
         http.last_received = http.loop.time()
         if http.ignores_input:
