@@ -77,11 +77,13 @@ from bleepstore.sqlite.rows import (
     READ_INLINE,
     REPLICA_SEQ,
     UPLOAD_COLUMNS,
+    as_blob,
     bucket_record,
     garbage_record,
     intent_record,
     lock_record,
     object_record,
+    unnamed,
     upload_record,
 )
 from bleepstore.sqlite.schema import connect
@@ -89,9 +91,10 @@ from bleepstore.sqlite.schema import connect
 T = TypeVar("T")
 
 _STORED_CHECKSUM = "(SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2)"
-_OBJECT = f"SELECT {OBJECT_COLUMNS}, {_STORED_CHECKSUM} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
+_WITH_CHECKSUM = unnamed(f"{OBJECT_COLUMNS}, {_STORED_CHECKSUM}")
+_OBJECT = f"SELECT {_WITH_CHECKSUM} FROM current c WHERE c.bucket_id = ?1 AND c.key = ?2"
 _OBJECT_DATA = (
-    f"SELECT {OBJECT_COLUMNS}, {_STORED_CHECKSUM}, i.crc, i.data FROM current c "
+    f"SELECT {_WITH_CHECKSUM}, {unnamed('i.crc, i.data')} FROM current c "
     f"{JOIN_INLINE.format('c.inline')} WHERE c.bucket_id = ?1 AND c.key = ?2"
 )
 _VERSION = f"SELECT {OBJECT_COLUMNS}, c.marker FROM ({{}}) c"
@@ -278,7 +281,7 @@ class Reader:
             if version is None:
                 # The query also returns the checksum, so an intact object needs no second statement.
                 query = _OBJECT_DATA if data else _OBJECT
-                row = self._point_read(query, (record.id, key.encode()))
+                row = self._point_read(query, (record.id, as_blob(key.encode())))
                 if row is None or row_checksum(*row[:_OBJECT_WIDTH]) != row[_CHECKSUM]:
                     # This passes if the key has no object, or if the table has no checksums yet.
                     self.check("current", record.id, key.encode())

@@ -101,6 +101,14 @@ INTENT_COLUMNS = (
 _new = object.__new__
 """Each read of an object creates four records. To set their fields is three times as fast as to call their
 classes with keywords. Such a record has no defaults, and ``frozen`` is only checked by mypy."""
+as_blob = bytearray
+"""Converts ``bytes`` for a parameter of a frequent statement. ``sqlite3`` binds a ``bytearray`` directly. For
+``bytes`` and ``None`` it first searches for an adapter, which takes longer than the copy."""
+
+
+def unnamed(columns: str) -> str:
+    """Result columns for a frequent query. ``sqlite3`` creates a string for each name in each execution."""
+    return ", ".join(f'{column} AS ""' for column in columns.split(", "))
 
 
 def bucket_record(row: Sequence[Any]) -> BucketRecord:
@@ -117,7 +125,9 @@ def bucket_record(row: Sequence[Any]) -> BucketRecord:
 
 
 def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord:
+    """Convert a row of :data:`OBJECT_COLUMNS`."""
     record = _new(ObjectRecord)
+    properties = _new(ObjectProperties)
     (
         record.bucket,
         key,
@@ -131,11 +141,18 @@ def object_record(row: Sequence[Any], data: bytes | None = None) -> ObjectRecord
         inline,
         record.segments,
         record.parts,
-    ) = row[:12]
+        properties.owner,
+        properties.acl,
+        properties.tags,
+        attributes,
+    ) = row
+    properties.attributes = load_attributes(attributes)
+    properties.lock = None
+
     record.key = key.decode()
     record.inline = inline == 1
     record.data = data
-    record.properties = load_properties(row[12:])
+    record.properties = properties
     return record
 
 
@@ -260,9 +277,18 @@ def load_properties(columns: Sequence[Any]) -> ObjectProperties:
 
 # The attributes are one column, because they are always read together.
 # Keys are sorted, so that a command gives the same row whether or not it was encoded and decoded before.
-_dumps = json.JSONEncoder(
-    ensure_ascii=False, check_circular=False, separators=(",", ":"), sort_keys=True
-).encode
+# `JSONEncoder.encode` would create this encoder again for each call, which takes a third of its time.
+_encode = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
+    markers=None,
+    default=json.JSONEncoder().default,
+    encoder=json.encoder.encode_basestring,
+    indent=None,
+    key_separator=":",
+    item_separator=",",
+    sort_keys=True,
+    skipkeys=False,
+    allow_nan=True,
+)
 _scan = json.JSONDecoder().scan_once  # type: ignore[attr-defined]  # decode() without its two checks
 _encryption_fields = attrgetter(*(field.name for field in fields(Encryption)))
 IS_ENCRYPTED = "json_extract(attributes, '$[4][1]') > 0"
@@ -286,7 +312,7 @@ def dump_attributes(attributes: Attributes) -> str:
         while not encryption[-1]:
             encryption.pop()
         items.append(encryption)
-    return _dumps(items)
+    return "".join(_encode(items, 0))
 
 
 def load_attributes(text: str) -> Attributes:

@@ -51,6 +51,7 @@ from bleepstore.sqlite.rows import (
     KEPT_SEQ,
     OF_KEPT_ID,
     PROPERTY_COLUMNS,
+    as_blob,
     dump_attributes,
     dump_properties,
     load_properties,
@@ -59,6 +60,11 @@ from bleepstore.sqlite.rows import (
 _COLUMNS = f"bucket_id, key, {CURRENT_COLUMNS}, {PROPERTY_COLUMNS}, parts"
 _VALUES = ", ".join("?" * len(_COLUMNS.split(", ")))
 _PUT_CURRENT = f"INSERT OR REPLACE INTO current ({_COLUMNS}) VALUES ({_VALUES})"
+_PUT_PLAIN = (
+    "INSERT OR REPLACE INTO current (bucket_id, key, seq, etag, size, modified, blob, inline, owner, "
+    "attributes, parts) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+)
+"""``_PUT_CURRENT`` without the columns that are NULL for most objects: ``None`` is slow to bind."""
 _PUT_OLDER = f"INSERT INTO history ({_COLUMNS}, since) VALUES ({_VALUES}, ?)"
 _COPY_TO_HISTORY = (
     f"INSERT INTO history ({_COLUMNS}, since) "
@@ -294,7 +300,7 @@ def put_latest(
         if facts.versioning != SUSPENDED:
             row = row._replace(version=row.version or version_id(row.seq, write.id))
 
-    transaction.connection.execute(_PUT_CURRENT, (bucket, key, *row, *dump_properties(properties), parts))
+    _put_current(transaction, bucket, key, row, properties, parts)
     if facts.locked:
         version_locks.lock_new(transaction, bucket, key, row.seq, properties.lock, write.at)
 
@@ -308,6 +314,25 @@ def put_latest(
         version = Version(write.key, row.seq, row.modified, properties)
         replication_queue.version_written(transaction, write, version)
     return row.version
+
+
+def _put_current(
+    transaction: Transaction,
+    bucket: int,
+    key: bytes,
+    row: CurrentRow,
+    properties: ObjectProperties,
+    parts: int,
+) -> None:
+    db = transaction.connection
+    seq, etag, size, modified, blob, token, inline, segments, version = row
+    owner, acl, tags, attributes = dump_properties(properties)
+    is_plain = token is None and segments is None and version is None and acl is None and tags is None
+    if is_plain:
+        values = (bucket, as_blob(key), seq, etag, size, modified, blob, inline, owner, attributes, parts)
+        db.execute(_PUT_PLAIN, values)
+    else:
+        db.execute(_PUT_CURRENT, (bucket, as_blob(key), *row, owner, acl, tags, attributes, parts))
 
 
 def put_older(
@@ -343,6 +368,7 @@ def delete_latest(
     transaction: Transaction, write: Write, old: CurrentRow | None, event: str = REMOVED
 ) -> Deleted:
     """Delete an object without a version id. With versioning this adds a delete marker."""
+    db = transaction.connection
     bucket = write.bucket
     key = write.key.encode()
     if transaction.facts(bucket).versioning is not None:
@@ -351,9 +377,10 @@ def delete_latest(
         return Deleted(was_there=False)
 
     seq = transaction.next()
-    # Measure the row while it still exists.
-    freed_overhead = _overhead(transaction, bucket, key, Found(old, marker=False, is_current=True))
-    transaction.connection.execute("DELETE FROM current WHERE bucket_id = ? AND key = ?", (bucket, key))
+    freed_overhead = 0
+    if transaction.usage.counts_overhead(bucket):  # measure the row while it still exists
+        freed_overhead = overhead.of_version(db, "current", bucket, key, old.seq)
+    db.execute("DELETE FROM current WHERE bucket_id = ? AND key = ?", (bucket, as_blob(key)))
     transaction.usage.add(bucket, -1, -old.size, overhead=-freed_overhead)
     drop(transaction, write, key, old, seq)
 

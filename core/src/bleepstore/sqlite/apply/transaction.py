@@ -37,14 +37,14 @@ from bleepstore.sqlite.apply.usage_counters import UsageCounters
 from bleepstore.sqlite.checksums.row_checksums import begin_checksums, check, checked_rows
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
-from bleepstore.sqlite.rows import load_attributes
+from bleepstore.sqlite.rows import as_blob, load_attributes, unnamed
 
 MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
 """Maximum number of buckets whose facts are cached."""
 REFUSED_PREFIX = "dialect/refused_key_prefix"
 """Name of the row in ``notes`` with :attr:`Transaction.refused_key_prefix`."""
 _CURRENT = f"""SELECT seal({CHECKSUMMED["current"].columns})
-        = (SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2), {CURRENT_COLUMNS}
+        = (SELECT seal FROM current_seals WHERE bucket_id = ?1 AND key = ?2) AS "", {unnamed(CURRENT_COLUMNS)}
     FROM current WHERE bucket_id = ?1 AND key = ?2
     UNION ALL SELECT FALSE{", NULL" * len(CurrentRow._fields)} FROM current_seals
     WHERE bucket_id = ?1 AND key = ?2 LIMIT 1"""
@@ -264,7 +264,7 @@ class Transaction:
 
     def current(self, bucket: int, key: bytes) -> CurrentRow | None:
         """The latest version of a key; ``None`` if it has none, or if that is a delete marker."""
-        row = self.connection.execute(_CURRENT, (bucket, key)).fetchone()
+        row = self.connection.execute(_CURRENT, (bucket, as_blob(key))).fetchone()
         if row is None:
             return None
 
@@ -276,7 +276,7 @@ class Transaction:
         seq = row[1]
         if seq is None:  # only a checksum exists
             return None
-        return CurrentRow(*row[1:])
+        return CurrentRow._make(row[1:])
 
     def event(
         self,
@@ -353,7 +353,7 @@ class Transaction:
     def put_inline(self, blob: str, data: bytes) -> None:
         """Store the bytes of a small blob in the database."""
         self.connection.execute(
-            "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), data)
+            "INSERT INTO inline (blob, crc, data) VALUES (?, ?, ?)", (blob, crc32(data), as_blob(data))
         )
 
 
