@@ -1,4 +1,4 @@
-"""The queue of commands while one account fills it."""
+"""The queue of commands while one account fills it, and when it ends."""
 
 import asyncio
 from contextvars import Context
@@ -56,3 +56,13 @@ async def test_barriers_and_commands_of_the_server_overtake_nothing():
     await asyncio.gather(*answers)
 
     assert queue.groups[-1][-3:] == ["server", "barrier", "later"]
+
+
+async def test_finish_waits_for_commands_that_follow_an_empty_queue():
+    queue = RecordingQueue()
+    await queue.submit_as("account", "first")
+    answer = queue.submit_as("account", "second")
+
+    await queue.finish()
+
+    assert answer.done()

@@ -63,8 +63,8 @@ class QueuedCommand:
 
 def weight(command: Command) -> int:
     """Approximate size of a waiting command in bytes."""
-    if isinstance(command, CommitObject | CommitPart) and command.content.data is not None:
-        return _COMMAND_BYTES + len(command.content.data)
+    if isinstance(command, (CommitObject, CommitPart)):
+        return _COMMAND_BYTES + len(command.content.data or b"")
     if isinstance(command, (PutAnnotation, RekeyAnnotation)):
         return _COMMAND_BYTES + len(command.data)
     if isinstance(command, RekeyVersion):
@@ -128,15 +128,14 @@ class CommandQueue:
         """The next group begins when all of these are done."""
         self._called = False
         """Whether :meth:`_next` is scheduled."""
-        self._idle: asyncio.Event
-        """It is set while no command is pending or under way."""
+        self._drained: asyncio.Event
+        """It is set after :meth:`finish`, when no command is pending or under way any more."""
         self._ended = False
         """Whether :meth:`finish` was called."""
 
     def start(self) -> None:
         self._loop = asyncio.get_running_loop()
-        self._idle = asyncio.Event()
-        self._idle.set()
+        self._drained = asyncio.Event()
 
     @property
     def seq(self) -> int:
@@ -162,7 +161,8 @@ class CommandQueue:
         self._ended = True
         for hold in list(self._holds):  # the commands for which they wait would be refused now
             hold.cancel()
-        await self._idle.wait()
+        self._signal_if_drained()
+        await self._drained.wait()
 
     def submit(self, command: Command, submitted: float | None = None) -> asyncio.Future[Any]:
         """Queue a command; the future gets its result. Raises MetadataBusy, MetadataUnavailable.
@@ -196,7 +196,6 @@ class CommandQueue:
             self._in_order = False
         else:
             self._newest_submitted = submitted
-        self._idle.clear()
 
         if not self._called and self._free_slots:
             # Not at once: all commands that arrive in this iteration of the loop then share one group.
@@ -251,7 +250,7 @@ class CommandQueue:
                 job.future.set_exception(job.fault)
             else:
                 job.future.set_result(job.result)
-        self._signal_if_idle()
+        self._signal_if_drained()
 
     def again(self, jobs: list[QueuedCommand]) -> None:
         """Put a group that was not applied back at the front, without commands whose callers are gone."""
@@ -270,7 +269,11 @@ class CommandQueue:
     def take(self) -> list[QueuedCommand]:
         """Remove the next group from the queue."""
         pending = self._pending
-        return [pending.popleft() for _ in range(min(len(pending), GROUP))]
+        if len(pending) > GROUP:
+            return [pending.popleft() for _ in range(GROUP)]
+        jobs = list(pending)
+        pending.clear()
+        return jobs
 
     def _end_hold(self, until: asyncio.Future[Any]) -> None:
         self._holds.discard(until)
@@ -296,7 +299,7 @@ class CommandQueue:
             self._under_way.append(jobs)
             self._free_slots -= 1
             self.run(jobs)
-        self._signal_if_idle()
+        self._signal_if_drained()
 
     def _sort_pending(self) -> None:
         if not self._in_order:
@@ -309,9 +312,9 @@ class CommandQueue:
         if account_bytes:
             self._bytes_by_account[job.account] = account_bytes
 
-    def _signal_if_idle(self) -> None:
-        if not self._pending and not self._under_way:
-            self._idle.set()
+    def _signal_if_drained(self) -> None:
+        if self._ended and not self._pending and not self._under_way:
+            self._drained.set()
 
 
 Job = QueuedCommand  # its old name

@@ -26,13 +26,13 @@ result only after the commit.
 
 from __future__ import annotations
 
-import contextlib
 import logging
 import queue
 import sqlite3
 import threading
 import time
 from collections.abc import Callable
+from operator import attrgetter
 from pathlib import Path
 
 from bleepstore.metadata import (
@@ -59,6 +59,7 @@ LOCK_TIMEOUT = 10.0
 LOCK_POLL_INTERVAL = 0.02
 _PRIMARY_CODE = 0xFF
 """The mask that reduces an extended result code of SQLite to its primary code."""
+_IS_SHORT = attrgetter("command.is_short")
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -131,7 +132,7 @@ class Writer(CommandQueue):
     def run(self, jobs: list[QueuedCommand]) -> None:
         """Apply a group on the loop if possible, and pass it to the thread."""
         is_healthy = self.refusal is None and self._reserve.kept
-        if is_healthy and all(job.command.is_short for job in jobs):
+        if is_healthy and all(map(_IS_SHORT, jobs)):
             if self._begin(jobs) and self._apply(jobs):
                 self._groups.put((jobs, True))  # only the commit is left
                 return
@@ -153,8 +154,10 @@ class Writer(CommandQueue):
                 self._fail(jobs, error)
 
             # Answer only now. Before the commit, a crash could still lose an acknowledged write.
-            with contextlib.suppress(RuntimeError):  # the loop was closed: no caller waits
+            try:
                 self._loop.call_soon_threadsafe(self.done, jobs)
+            except RuntimeError:  # the loop was closed: no caller waits
+                continue
 
     def _finish_group(self, jobs: list[QueuedCommand], *, applied: bool) -> None:
         """Commit a group; unless ``applied``, apply it first."""

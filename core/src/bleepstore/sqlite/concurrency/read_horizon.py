@@ -67,11 +67,12 @@ class ReadHorizon:
         with contextlib.ExitStack() as undo_on_error:
             self._file = undo_on_error.enter_context(open_locked(self._path))
             undo_on_error.callback(self._path.unlink, missing_ok=True)
-            self._published = undo_on_error.enter_context(_mapped(self._file, NOBODY))
+            self._published_map = undo_on_error.enter_context(_mapped(self._file, NOBODY))
             self._status_file = undo_on_error.enter_context(open_lock(folder / "seq", create=True))
             self._status_map = _mapped(self._status_file, *_INITIAL_STATUS)
             undo_on_error.pop_all()
 
+        self._published = memoryview(self._published_map).cast("Q")
         self._status = memoryview(self._status_map).cast("Q")
         self._holds: dict[int, int] = {}
         """The number of holds in this process, by seq. Seqs only rise, so the first key is the oldest."""
@@ -80,9 +81,10 @@ class ReadHorizon:
         """End all reads of this process. Idempotent."""
         if self._file.closed:
             return
-        self._published.close()  # first, because Windows cannot delete a mapped file
+        self._published.release()  # a map cannot be closed while a view of it exists
+        self._published_map.close()  # first, because Windows cannot delete a mapped file
         self._path.unlink(missing_ok=True)
-        self._status.release()  # a map cannot be closed while a view of it exists
+        self._status.release()
         self._file.close()
         self._status_map.close()
         self._status_file.close()
@@ -178,7 +180,7 @@ class ReadHorizon:
         seq = self._status[_SEQ]
         holds[seq] = holds.get(seq, 0) + 1
         if len(holds) == 1:  # otherwise an older seq is published, which protects this state too
-            _U64.pack_into(self._published, 0, seq)
+            self._published[0] = seq
         return seq
 
     def release(self, seq: int) -> None:
@@ -190,8 +192,7 @@ class ReadHorizon:
 
         del holds[seq]
         if not self._file.closed:  # the body of a response may end after the engine has stopped
-            oldest_held = next(iter(holds), NOBODY)
-            _U64.pack_into(self._published, 0, oldest_held)
+            self._published[0] = next(iter(holds)) if holds else NOBODY
 
     def is_alive(self, name: str) -> bool:
         """Whether the process whose file has (or had) this name is running."""
