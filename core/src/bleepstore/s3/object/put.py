@@ -19,7 +19,7 @@ from bleepstore.errors import invalid_argument
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.conditions import write_condition
 from bleepstore.http.object_headers import object_attributes, reject_unsupported_headers
-from bleepstore.metadata import Attributes, Lock, ObjectProperties
+from bleepstore.metadata import Lock, ObjectProperties
 from bleepstore.metadata._default_class import TIERING_BY_DEFAULT
 from bleepstore.metadata.commands import CommitObject
 from bleepstore.objects.store import NewObject
@@ -72,6 +72,8 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
     if may_have_changed(x):
         owner, acl, tags, lock = await authorize_received(x, received, lambda: _requested_properties(x))
 
+    attributes.checksum = received.checksum
+    attributes.encryption = received.encryption
     command = CommitObject(
         id=x.services.new_id(),
         at=x.services.clock(),
@@ -79,19 +81,7 @@ async def put_object(x: Exchange, event: str = "s3:ObjectCreated:Put") -> Reply:
         key=x.key,
         content=received.content,
         etag=received.md5,
-        properties=ObjectProperties(
-            owner=owner,
-            acl=acl,
-            tags=tags,
-            attributes=Attributes(
-                headers=attributes.headers,
-                metadata=attributes.metadata,
-                storage_class=attributes.storage_class,
-                checksum=received.checksum,
-                encryption=received.encryption,
-            ),
-            lock=lock,
-        ),
+        properties=ObjectProperties(owner=owner, acl=acl, tags=tags, attributes=attributes, lock=lock),
         condition=condition,
         event=event,
         origin=event_origin(x),
