@@ -277,18 +277,9 @@ def load_properties(columns: Sequence[Any]) -> ObjectProperties:
 
 # The attributes are one column, because they are always read together.
 # Keys are sorted, so that a command gives the same row whether or not it was encoded and decoded before.
-# `JSONEncoder.encode` would create this encoder again for each call, which takes a third of its time.
-_encode = json.encoder.c_make_encoder(  # type: ignore[attr-defined]
-    markers=None,
-    default=json.JSONEncoder().default,
-    encoder=json.encoder.encode_basestring,
-    indent=None,
-    key_separator=":",
-    item_separator=",",
-    sort_keys=True,
-    skipkeys=False,
-    allow_nan=True,
-)
+_dumps = json.JSONEncoder(
+    ensure_ascii=False, check_circular=False, separators=(",", ":"), sort_keys=True
+).encode
 _scan = json.JSONDecoder().scan_once  # type: ignore[attr-defined]  # decode() without its two checks
 _encryption_fields = attrgetter(*(field.name for field in fields(Encryption)))
 IS_ENCRYPTED = "json_extract(attributes, '$[4][1]') > 0"
@@ -312,7 +303,7 @@ def dump_attributes(attributes: Attributes) -> str:
         while not encryption[-1]:
             encryption.pop()
         items.append(encryption)
-    return "".join(_encode(items, 0))
+    return _dumps(items)
 
 
 def load_attributes(text: str) -> Attributes:
