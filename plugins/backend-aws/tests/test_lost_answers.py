@@ -1,5 +1,7 @@
 """Responses that are lost, or that leave open whether the call succeeded."""
 
+from typing import Any
+
 import pytest
 from bleepstore.storage import (
     BackendFailed,
@@ -122,6 +124,17 @@ async def test_a_conflict_of_two_writes_is_asked_about_again(
     faults.arm(refused(409, "ConditionalRequestConflict"), times=10, method="PUT")
     with pytest.raises(Unavailable):
         await put(storage, b"new")
+
+
+async def test_write_after_a_conflict_sends_its_whole_body_again(storage: AwsBackend, faults: Faults) -> None:
+    def omit_digest(params: dict[str, Any], **_: object) -> None:
+        params["context"]["client_config"].s3["payload_signing_enabled"] = False
+
+    # As over HTTPS, the signer does not read the body, and so does not rewind it.
+    storage.upstream.client.meta.events.register("before-call.s3", omit_digest)
+    faults.arm(refused(409, "ConditionalRequestConflict"), method="PUT")
+    await put(storage, expect="")
+    assert [request.body for request in faults.seen] == [SMALL, SMALL]
 
 
 async def test_conflict_while_an_upload_is_completed_ends_the_upload(

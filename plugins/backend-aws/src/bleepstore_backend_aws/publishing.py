@@ -73,9 +73,7 @@ def change(
         has_sent_precondition = honoured and wanted.expect is not None
         if has_sent_precondition and upstream.single_writer and _is_key_mismatch(error):
             # A single writer can check the precondition itself, and repeat the call without it.
-            body = arguments.get("Body")
-            if body is not None:
-                body.seek(0)
+            _rewind(arguments)
             return change(upstream, wanted, call, arguments, honoured=False, attempts=attempts)
 
         if wanted.expect and code(error) == "NoSuchKey":
@@ -172,7 +170,15 @@ def _decided(call: Callable[..., Any], arguments: Mapping[str, Any], attempts: i
             if code(error) != CONFLICT:
                 raise
         time.sleep(random.uniform(0, _MAX_RETRY_DELAY))  # noqa: S311 - no secret
+        _rewind(arguments)
     return call(**arguments)
+
+
+def _rewind(arguments: Mapping[str, Any]) -> None:
+    """Prepare another call with the same body. The SDK sends a body from its current position."""
+    body = arguments.get("Body")
+    if body is not None:
+        body.seek(0)
 
 
 def _is_wanted(existing: Mapping[str, Any], wanted: Wanted) -> bool:
