@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import boto3
+import botocore
+from bleepstore import __version__
 from bleepstore.storage import BackendFailed
 from bleepstore.storage._stalls import measure_stalls
 from botocore.config import Config
@@ -20,6 +22,8 @@ from botocore.exceptions import BotoCoreError, CredentialRetrievalError
 
 from bleepstore_backend_aws.proxy_replies import detect_proxy_replies
 from bleepstore_backend_aws.settings import AwsBackupSettings, AwsSettings
+from bleepstore_backend_aws.shortcuts import use_shortcuts
+from bleepstore_backend_aws.signer import use_signer
 from bleepstore_backend_aws.timestamps import use_fast_parser
 
 SLOW_SECONDS = 60
@@ -144,6 +148,8 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
             read_timeout=silence,
             max_pool_connections=section.threads,
             tcp_keepalive=True,
+            # The SDK would build its own text for each call.
+            user_agent=f"BleepStore/{__version__} Botocore/{botocore.__version__}",
             # This backend sends Content-MD5. The SDK would compute another digest and send it as a trailer,
             # which not every service accepts.
             request_checksum_calculation="when_required",
@@ -157,6 +163,8 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
     client.meta.events.register_last("before-call.s3", _send_at_once)
     detect_proxy_replies(client)
     use_fast_parser(client)
+    use_signer(client)
+    use_shortcuts(client)
     for operation in _WITH_EXPIRES:
         client.meta.events.register(f"before-parameter-build.s3.{operation}", _take_expires)
         client.meta.events.register(f"before-call.s3.{operation}", _put_expires)
