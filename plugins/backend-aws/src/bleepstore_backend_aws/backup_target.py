@@ -10,26 +10,30 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 from urllib.parse import urlsplit
 
 from bleepstore.storage import BackendFailed, StorageFault, Target, TokenMismatch, Unsupported
 from bleepstore.storage.cloud_backend import CloudBackend
-from bleepstore.storage.native import BatchReads, NativeStaged
+from bleepstore.storage.native import BatchReads, FolderTarget, NativeStaged
 from botocore.exceptions import ClientError, SSLError
 
 from bleepstore_backend_aws.backend import AwsBackend
+from bleepstore_backend_aws.batches import Batch
 from bleepstore_backend_aws.client import WRITE_INTERVAL
 from bleepstore_backend_aws.faults import LOCKED, code
 from bleepstore_backend_aws.preconditions import Honoured, is_refused
 from bleepstore_backend_aws.publishing import state
 from bleepstore_backend_aws.settings import AwsBackupSettings
+from bleepstore_backend_aws.spooling import Budget, Spool
 from bleepstore_backend_aws.staging import AwsBody
 from bleepstore_backend_aws.uploading import unless_locked
 
 NOT_TESTED = Honoured(put=False, complete=False, copy=False, delete=False, etags=False)
+PARALLEL_BATCHES = 8
+"""A backup or restore copies this many batches at a time. They share the ``threads`` of the settings."""
 _LOCK_REMEDY = (
     "A bucket lock protects this file until its retention ends. To let old backups expire, make one backup a "
     "day, and keep the retention shorter than backup.keep"
@@ -37,6 +41,16 @@ _LOCK_REMEDY = (
 
 
 class AwsBackupFile(AwsBody):
+    def create_blocking(self, content: bytes) -> bool:
+        """Write and publish a new file in one step. Returns ``False`` if it is too large for that."""
+        # The bytes are already in memory, so they do not count for the shared budget.
+        self._spool = Spool(Budget(len(content)))
+        if not self._spool.keep(content):
+            return False
+        self.fingerprint = self.seal_blocking()
+        self.publish_blocking("")
+        return True
+
     def publish_blocking(self, expect: str | None) -> str:
         # Two other errors can mean that the object exists: a lock refuses before the precondition does, and a
         # retry does not find a completed upload.
@@ -49,7 +63,7 @@ class AwsBackupFile(AwsBody):
             raise
 
 
-class AwsBackupTarget(AwsBackend, BatchReads):
+class AwsBackupTarget(AwsBackend, BatchReads, FolderTarget):
     """A backup target in an S3 bucket.
 
     The marker is the same as in other backends, so a copy of the target in a folder is also a target.
@@ -115,26 +129,57 @@ class AwsBackupTarget(AwsBackend, BatchReads):
     async def stage(
         self, name: str, *, size: int | None = None, target: Target | None = None
     ) -> NativeStaged:
-        # The first writes wait for one test of the service, so that a run without changes sends nothing.
         if target is None:
             raise Unsupported(f"{name}: an object needs a bucket and a key")
+        await self._confirm_precondition()
+        await self.confirm_encryption(target.encryption)
+        return AwsBackupFile(self, name, target, size)
+
+    async def _confirm_precondition(self) -> None:
+        """Make the first writes wait for one test of the service. A run without changes sends nothing."""
         may_have_other_writers = self._is_cluster or not self.upstream.single_writer
         if may_have_other_writers and not self.honoured.put:
             if self._test is None or self._test.done():
                 self._test = self.calls.run(self.place, self._test_precondition)
             await asyncio.shield(self._test)
-        await self.confirm_encryption(target.encryption)
-        return AwsBackupFile(self, name, target, size)
+
+    async def write_batch(self, folder: str, contents: Mapping[str, bytes]) -> Collection[str]:
+        """Create small files with parallel requests."""
+        await self._confirm_precondition()
+        files = {}
+        for name, content in contents.items():
+            bucket, _, key = f"{folder}/{name}".partition("/")
+            file = AwsBackupFile(self, name, Target(bucket=bucket, key=key), len(content))
+            files[file.blob_name] = file
+        written = []
+
+        def write(blob_name: str) -> None:
+            file = files[blob_name]
+            if file.create_blocking(contents[file.name]):
+                written.append(file.name)
+
+        await self._run_batch(files, write)
+        return written
+
+    async def sync_names(self, folder: str) -> None:
+        """Do nothing, because an object is durable when a listing shows it."""
 
     async def read_batch(self, limits: Mapping[str, int]) -> Mapping[str, bytes]:
         """Read small files with one request each, whereas ``stat`` and ``open`` take two."""
         contents = {}
+
+        def read(name: str) -> None:
+            content = self._read_small(name, limits[name])
+            if content is not None:
+                contents[name] = content
+
         with contextlib.suppress(StorageFault):  # the ordinary read of that file reports it
-            for name, limit in limits.items():
-                content = await self.calls.run(name, self._read_small, name, limit)
-                if content is not None:
-                    contents[name] = content
+            await self._run_batch(limits, read)
         return contents
+
+    async def _run_batch(self, names: Collection[str], work: Callable[[str], None]) -> None:
+        threads = max(self._section.threads // PARALLEL_BATCHES, 1)
+        await Batch(names, work, self._faults).run(self.calls, self.place, threads)
 
     def _read_small(self, name: str, limit: int) -> bytes | None:
         response = self.upstream.client.get_object(**self.upstream.at(name))
