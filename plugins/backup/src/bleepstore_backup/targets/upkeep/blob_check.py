@@ -36,7 +36,7 @@ from bleepstore_backup.targets.files import TargetFiles, blob_file
 from bleepstore_backup.targets.saved_blobs import listed_blobs, send_blob
 from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.upkeep.blob_tables import BlobTables
-from bleepstore_backup.targets.upkeep.check_reads import CheckReads, LimitReached
+from bleepstore_backup.targets.upkeep.check_reads import CheckReads
 
 MISSING = "is missing"
 _NOTE_MISSING = """
@@ -212,18 +212,14 @@ class BlobCheck:
         if not self._reads.is_limited:
             return await in_groups(self._read_now, names)
 
-        faults = []
-        for name in names:
-            try:
-                fault = await self._reads.read_blob(blob_file(name.hex()))
-            except LimitReached:
-                break
-            faults.append(fault)
-        return faults
+        sizes = {blob_file(name.hex()): self._listed_size(name) for name in names}
+        return await self._reads.read_blobs(sizes)
 
     async def _read_now(self, name: bytes) -> str:
-        size = self._tables.value("SELECT size FROM listed WHERE name = ?", name)
-        return await self._reads.read_now(blob_file(name.hex()), size)
+        return await self._reads.read_now(blob_file(name.hex()), self._listed_size(name))
+
+    def _listed_size(self, name: bytes) -> int:
+        return int(self._tables.value("SELECT size FROM listed WHERE name = ?", name))
 
     def _note_results(self, names: Sequence[bytes], faults: Sequence[str]) -> None:
         results = list(zip(names, faults, strict=True))

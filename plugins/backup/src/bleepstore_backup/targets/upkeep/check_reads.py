@@ -3,7 +3,7 @@
 The files are *points* (backups), their *bases* (full copies of the database) and *blobs* (object data). All
 consist of encrypted, authenticated blocks, so a file that can be read to its end is intact.
 
-Routine reads (``read_in_turn``, ``read_blob``) pause at the limit, even in the middle of a file, and continue
+Routine reads (``read_in_turn``, ``read_blobs``) pause at the limit, even inside a file, and continue
 on a later day. Reads that protect data (``read_now``, ``prove``) count towards the limit, but may exceed it.
 The counts and positions are kept in the node's local record. Nothing at the target is changed.
 """
@@ -13,12 +13,13 @@ from __future__ import annotations
 import contextlib
 import json
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 from bleepstore._time_units import DAY
 from bleepstore.metadata.encryption import BLOCK
 from bleepstore.objects.encryption.ciphers import STORED_BLOCK
 
+from bleepstore_backup.blobs import in_groups
 from bleepstore_backup.targets.encryption import HEADER
 from bleepstore_backup.targets.files import FILE_FAULTS, MAX_STEP, TargetFiles
 from bleepstore_backup.targets.local_record import LocalRecord
@@ -153,7 +154,7 @@ class CheckReads:
                 faults[name] = fault
         return faults
 
-    async def read_blob(self, name: str) -> str:
+    async def _read_blob(self, name: str) -> str:
         """Read the file of a blob. Raises :class:`LimitReached`, after which a later call continues in it."""
         used_before = self.used
 
@@ -165,6 +166,33 @@ class CheckReads:
             raise LimitReached
         try:
             return await self._read(name, self._first_block_of(name), may_continue)
+        finally:
+            self._used_for_blobs += self.used - used_before
+
+    async def read_blobs(self, sizes: Mapping[str, int]) -> list[str]:
+        """Read the files of blobs until the limit, and return the results of the first ones in order.
+
+        ``sizes`` has the stored size of each file, by name.
+        """
+        if self.fits(sum(sizes.values())):
+            # The limit is only reached if a file has grown since it was listed.
+            with contextlib.suppress(LimitReached):
+                return await self._read_in_parallel(list(sizes))
+
+        # One file after another, so that at most one of them pauses.
+        faults = []
+        with contextlib.suppress(LimitReached):
+            for name in sizes:
+                faults.append(await self._read_blob(name))
+        return faults
+
+    async def _read_in_parallel(self, names: Sequence[str]) -> list[str]:
+        async def read(name: str) -> str:
+            return await self._read(name, self._first_block_of(name), self._is_below_limit)
+
+        used_before = self.used
+        try:
+            return await in_groups(read, names)
         finally:
             self._used_for_blobs += self.used - used_before
 
