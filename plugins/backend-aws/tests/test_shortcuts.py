@@ -141,3 +141,10 @@ def test_sdk_with_other_private_names_is_left_as_it_is():
     other = SimpleNamespace(meta=SimpleNamespace(events=events), _ruleset_resolver=None)
     shortcuts.use_shortcuts(other)
     assert other._ruleset_resolver is None
+
+
+def test_sdk_with_other_names_for_signing_keeps_its_signer(monkeypatch):
+    monkeypatch.setattr(signer, "auth", SimpleNamespace(AUTH_TYPE_MAPS={}))
+    recorder = Recorder()
+    recorder.client.head_object(**recorder.upstream.at("key"))
+    assert "Signature=" in recorder.requests[0].headers["authorization"]

@@ -18,6 +18,8 @@ from botocore.awsrequest import AWSRequest
 from botocore.exceptions import NoCredentialsError
 
 _NAME = "bleepstore-s3v4"
+_UNDOCUMENTED = ("AUTH_TYPE_MAPS", "EMPTY_SHA256_HASH", "SIGNED_HEADERS_BLACKLIST", "SIGV4_TIMESTAMP")
+"""The names in ``botocore.auth`` that this module needs."""
 
 
 class Signer(auth.S3SigV4Auth):  # type: ignore[misc]
@@ -60,7 +62,9 @@ def _host(scheme: str, address: str) -> str:
 
 
 def use_signer(client: Any) -> None:
-    """Make a client use :class:`Signer`."""
+    """Make a client use :class:`Signer`. If the SDK has renamed a part of it, the client keeps its own."""
+    if not all(hasattr(auth, name) for name in _UNDOCUMENTED):
+        return
     auth.AUTH_TYPE_MAPS[_NAME] = Signer
     client.meta.events.register_first("choose-signer.s3", _choose)
 
