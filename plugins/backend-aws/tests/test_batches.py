@@ -1,6 +1,7 @@
 """A backup target writes and reads the files of a batch with parallel requests."""
 
 import asyncio
+import gc
 import threading
 
 import pytest
@@ -99,3 +100,31 @@ async def test_batches_take_turns_in_a_thread(target, faults, monkeypatch):
     await asyncio.gather(target.write_batch("blobs/00", FILES), target.write_batch("blobs/01", FILES))
     folders = [request.target.split("/")[-2] for request in requests_for_files(faults)]
     assert set(folders[: len(FILES)]) == {"00", "01"}
+
+
+async def test_refusal_after_a_cancellation_is_not_logged(target, faults, caplog):
+    arrived = threading.Event()
+    proceed = threading.Event()
+
+    def refuse_later(request):
+        arrived.set()
+        proceed.wait(PATIENCE)
+        refused(403, "AccessDenied")(request)
+
+    faults.arm(refuse_later, header="if-none-match")
+    writing = asyncio.create_task(target.write_batch("blobs/7f", FILES))
+    await asyncio.to_thread(arrived.wait, PATIENCE)
+    writing.cancel()
+    await asyncio.wait([writing])
+    del writing
+    proceed.set()
+    await asyncio.wait([target._test])
+    target._test = None
+    await target.calls.stop()
+    gc.collect()
+    assert "never retrieved" not in caplog.text
+
+
+def test_negative_number_of_threads_is_refused():
+    with pytest.raises(BackendFailed, match="must not be negative, but is -1"):
+        AwsBackupTarget(AwsBackupSettings(bucket=BUCKET, threads=-1), is_cluster=False)

@@ -20,6 +20,7 @@ from weakref import WeakSet
 from bleepstore.shares import SharedThreads
 from bleepstore.storage import _stalls
 from bleepstore.storage.backend import (
+    BackendFailed,
     BlobMissing,
     EncryptionRefused,
     OutOfSpace,
@@ -90,8 +91,10 @@ class Calls:
         ``threads`` run short calls. ``long`` more threads run long calls; 0 lets them share the others.
 
         ``faults(what)`` is a context manager that surrounds each call in its thread. It turns errors of the
-        SDK into StorageFaults. Names of threads and loggers contain ``service``.
+        SDK into StorageFaults. Names of threads and loggers contain ``service``. Raises BackendFailed.
         """
+        if threads < 0:  # no call would ever begin
+            raise BackendFailed(f"the setting threads of {service} must not be negative, but is {threads}")
         self.service = service
         self.readers: WeakSet[object] = WeakSet()
         """Open readers of large objects. They share a limited amount of memory."""

@@ -141,6 +141,8 @@ class AwsBackupTarget(AwsBackend, BatchReads, FolderTarget):
         if may_have_other_writers and not self.honoured.put:
             if self._test is None or self._test.done():
                 self._test = self.calls.run(self.place, self._test_precondition)
+                # If all writes that wait are cancelled, asyncio would log its error as never retrieved.
+                self._test.add_done_callback(lambda test: test.cancelled() or test.exception())
             await asyncio.shield(self._test)
 
     async def write_batch(self, folder: str, contents: Mapping[str, bytes]) -> Collection[str]:

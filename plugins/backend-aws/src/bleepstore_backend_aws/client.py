@@ -35,6 +35,8 @@ EXPIRES = "BleepStoreExpires"
 """An own parameter for the header Expires: the SDK would parse the date, and read ``0`` as 1970."""
 WRITE_INTERVAL = 1.1
 """Seconds between two writes of a name. Cloudflare R2 answers 429 to more than one a second ("Limits")."""
+MIN_POOL = 32
+"""Idle connections that a client keeps, even with fewer threads: an open download holds one between calls."""
 _WITH_EXPIRES = ("PutObject", "CreateMultipartUpload", "CopyObject")
 
 
@@ -146,7 +148,7 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
             retries={"mode": "standard", "total_max_attempts": section.attempts},
             connect_timeout=section.timeout,
             read_timeout=silence,
-            max_pool_connections=section.threads,
+            max_pool_connections=max(section.threads, MIN_POOL),
             tcp_keepalive=True,
             # The SDK would build its own text for each call.
             user_agent=f"BleepStore/{__version__} Botocore/{botocore.__version__}",
