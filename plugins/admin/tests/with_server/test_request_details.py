@@ -19,8 +19,10 @@ CUSTOMER = "x-amz-server-side-encryption-customer"
 
 
 @pytest.fixture
-def watched(server):
+def watched(server, s3):
     traced(server, limit=1)
+    # An earlier test may have used up the details that a worker records in this second.
+    wait_for(lambda: traced_request(server, id=request_id(s3.list_buckets()))["details"])
     return server
 
 
