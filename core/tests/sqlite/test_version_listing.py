@@ -94,3 +94,20 @@ def test_cost_of_common_prefixes_does_not_depend_on_their_versions(
         return len(counted)
 
     assert steps(1000) <= steps(20) * 1.1
+
+
+@pytest.mark.parametrize("delimiter", ["", "/"])
+@pytest.mark.parametrize("version", ["null", place_id(10**6)])
+@pytest.mark.parametrize("prefix", ["a", "a/", "b", "b/a"])
+def test_marker_outside_of_the_prefix_lists_no_key_outside_of_it(
+    new_database: Callable[[], sqlite3.Connection], prefix: str, version: str, delimiter: str
+) -> None:
+    """A policy can restrict a listing to a prefix, but the client chooses the marker."""
+    db = new_database()
+    keys = {key for key, _ in fill(db, random.Random(0))}
+    outside = [key for key in keys if not key.startswith(prefix)]
+    assert any(key > prefix for key in outside)
+    for marker in outside:
+        page = versions_page(db, 1, prefix, delimiter, (marker, version), 1000)
+        names = [entry if isinstance(entry, str) else entry.key for entry in page.entries]
+        assert [name for name in names if not name.startswith(prefix)] == []

@@ -30,7 +30,8 @@ _TABLES = (
     f"SELECT key, seq, version, 1 AS latest, 0 AS marker, {_COLUMNS} FROM current WHERE bucket_id = ?1 AND ",
     f"SELECT key, seq, version, since IS NULL, marker, {_COLUMNS} FROM history WHERE bucket_id = ?1 AND ",
 )
-_AFTER = ("key = ?2 AND seq < ?3", "key > ?2 AND key < ?4")
+# The client chooses ?2, which can be beyond the end of the prefix that a policy allows it to list.
+_AFTER = ("key = ?2 AND seq < ?3 AND ?2 < ?4", "key > ?2 AND key < ?4")
 _BLOCK = f"""
     SELECT json_group_array(json_array(
         CAST(key AS TEXT), seq, version, latest, marker, size, etag, modified, owner, json(said)))
