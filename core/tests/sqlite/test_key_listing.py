@@ -8,6 +8,7 @@ from unittest.mock import patch
 
 import pytest
 from bleepstore.metadata import Attributes, Checksum, ObjectEntry, UploadRecord
+from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.listings import key_listing
 from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.rows import dump_attributes
@@ -315,3 +316,14 @@ def test_page_stops_at_the_end_of_its_prefix(new_database: NewDatabase) -> None:
     db = new_database()
     fill(db, {"a", "a/", "a/1", "a0", "a/\U0010ffff", "b"})
     assert names(objects_page(db, 2, "a/", "", "", 10)) == ["a/", "a/1", "a/\U0010ffff"]
+
+
+@pytest.mark.parametrize("alternating", [0, 50], ids=["prefixes", "objects and prefixes"])
+def test_damaged_key_does_not_repeat_its_common_prefix(new_database: NewDatabase, alternating: int) -> None:
+    db = new_database()
+    earlier = {f"{number:02}{ending}" for number in range(alternating) for ending in ("", "/1")}
+    fill(db, earlier | {"x/1", "x/2", "y/1"})
+    db.execute("UPDATE current SET key = ? WHERE key = ?", (b"x/\xff", b"x/2"))
+    with pytest.raises(sqlite3.Error) as raised:
+        objects_page(db, 2, "", "/", "", 1000)
+    assert is_damage(raised.value)

@@ -52,7 +52,8 @@ SELECT json_group_array(CAST(key AS TEXT)), json_group_array(size), json_group_a
     json_group_array(seq)
 FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key BETWEEN ? AND ?
     ORDER BY key LIMIT ?)"""
-# The common prefix of ``key``, or NULL. ?4 is the length of the listing's prefix, and ?5 is the delimiter.
+# The common prefix of ``key``. ?4 is the length of the listing's prefix, and ?5 is the delimiter. If the key
+# has no delimiter, ``nullif`` makes the length NULL, and with it the result.
 _PREFIX = "substr(key, 1, nullif(instr(substr(key, ?4 + 1), ?5), 0) + (?4 + length(?5) - 1))"
 
 
@@ -170,7 +171,9 @@ def _mixed(
     """The next ``size`` objects and common prefixes, and the key at which the rest begins."""
     values = (within[0], start, within[1], len(prefix), delimiter, size)
     beyond, rows = db.execute(_MIXED, values).fetchone()
+    # The array of an object has the fields of ObjectEntry in order. Its last item has those of _ATTRIBUTES.
     entries = [row if isinstance(row, str) else ObjectEntry(*row[:-1], *row[-1]) for row in _loads(rows)]
+    _check_progress(entries)
     return entries, beyond or start
 
 
@@ -200,9 +203,18 @@ def roll_up(
     bucket, end = within
     values = (bucket, start, end, len(prefix), delimiter, room)
     prefixes: list[str] = _loads(db.execute(query, values).fetchone()[0])
+    _check_progress(prefixes)
     if prefixes:
         start = successor(prefixes[-1].encode())
     return prefixes, start
+
+
+def _check_progress(entries: Sequence[ObjectEntry | str]) -> None:
+    """Report damage if the seeks were stuck at a key with the byte 0xFF after its common prefix."""
+    if len(entries) > 1 and entries[-1] == entries[-2]:
+        error = sqlite3.DatabaseError("a key is not valid UTF-8")
+        error.sqlite_errorcode = sqlite3.SQLITE_CORRUPT
+        raise error
 
 
 def _block(db: sqlite3.Connection, bucket: int, start: bytes, end: bytes, size: int) -> ObjectColumns:
