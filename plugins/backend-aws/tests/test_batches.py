@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import threading
+from unittest.mock import Mock
 
 import pytest
 from bleepstore.storage import AccessRefused, BackendFailed
@@ -44,12 +45,25 @@ def requests_for_files(faults):
     return [request for request in faults.seen if "/blobs/" in request.target]
 
 
-async def test_batch_has_four_requests_in_flight(target, faults):
+async def test_batch_has_four_requests_in_flight_on_a_fast_link(target, faults, monkeypatch):
+    monkeypatch.setattr("bleepstore_backend_aws.backup_target.FAST_SECONDS", PATIENCE)
+    await target.write_batch("other", {"first": b"It shows that the link is fast."})
     together = threading.Barrier(4, timeout=PATIENCE)
     faults.arm(after(together.wait), times=2 * len(FILES), target="/blobs/")
     assert sorted(await target.write_batch("blobs/7f", FILES)) == sorted(FILES)
     assert await target.read_batch(LIMITS) == STORED
     assert len(requests_for_files(faults)) == 2 * len(FILES)
+
+
+async def test_batch_has_one_request_in_flight_at_first_and_on_a_slow_link(target, monkeypatch):
+    monkeypatch.setattr("bleepstore_backend_aws.backup_target.FAST_SECONDS", 0)
+    monkeypatch.setattr(batches, "TURN_SECONDS", PATIENCE)
+    await target.write_batch("other", {})  # it waits for the test of the precondition
+    turns = Mock(wraps=target.calls.run)
+    monkeypatch.setattr(target.calls, "run", turns)
+    await target.write_batch("blobs/00", FILES)
+    await target.write_batch("blobs/01", FILES)
+    assert turns.call_count == 2
 
 
 async def test_existing_file_is_left_out_and_not_replaced(target, upstream):

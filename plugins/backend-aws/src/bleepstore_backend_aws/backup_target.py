@@ -34,6 +34,8 @@ from bleepstore_backend_aws.uploading import unless_locked
 NOT_TESTED = Honoured(put=False, complete=False, copy=False, delete=False, etags=False)
 PARALLEL_BATCHES = 8
 """A backup or restore copies this many batches at a time. They share the ``threads`` of the settings."""
+FAST_SECONDS = 1.0
+"""A batch has parallel requests only if the last file took less time. On a slow link, they would time out."""
 _LOCK_REMEDY = (
     "A bucket lock protects this file until its retention ends. To let old backups expire, make one backup a "
     "day, and keep the retention shorter than backup.keep"
@@ -75,6 +77,8 @@ class AwsBackupTarget(AwsBackend, BatchReads, FolderTarget):
         self._is_cluster = is_cluster
         self.honoured = NOT_TESTED
         self._test: asyncio.Future[None] | None = None
+        self._is_fast = False
+        """Whether the last file of a batch took less than FAST_SECONDS."""
         self._marker_free_at = 0.0
         """The monotonic time from which the service accepts another write of the marker."""
 
@@ -180,8 +184,13 @@ class AwsBackupTarget(AwsBackend, BatchReads, FolderTarget):
         return contents
 
     async def _run_batch(self, names: Collection[str], work: Callable[[str], None]) -> None:
-        threads = max(self._section.threads // PARALLEL_BATCHES, 1)
-        await Batch(names, work, self._faults).run(self.calls, self.place, threads)
+        def timed_work(name: str) -> None:
+            began = time.monotonic()
+            work(name)
+            self._is_fast = time.monotonic() - began < FAST_SECONDS
+
+        threads = max(self._section.threads // PARALLEL_BATCHES, 1) if self._is_fast else 1
+        await Batch(names, timed_work, self._faults).run(self.calls, self.place, threads)
 
     def _read_small(self, name: str, limit: int) -> bytes | None:
         response = self.upstream.client.get_object(**self.upstream.at(name))
