@@ -112,7 +112,9 @@ class BlobCipher:
         try:
             return _each(self._aes.decrypt_into, blocks, first, -TAG, ends=ends)
         except primitives().invalid_tag:
-            raise self._damaged() from None
+            pass
+        # Inside of the clause, the error would keep the unfinished result until a garbage collection.
+        raise self._damaged()
 
     def encrypt_all(self, data: bytes) -> bytes:
         """Encrypt a whole blob, which is not empty."""
