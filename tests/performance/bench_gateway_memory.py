@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the peak memory of a gateway with one process, while a client uploads ten parts at a time.
 
-Each size of parts gets a new server. The clouds are emulators.
+Each size of parts gets a new server. The clouds are emulators. It fails if a peak exceeds MAX_MEGABYTES.
 """
 
 from __future__ import annotations
@@ -22,6 +22,7 @@ from tests.support.emulators.upstreams import UPSTREAMS, server_of
 from tests.support.server import ServerProcess
 
 CLIENTS = 10
+MAX_MEGABYTES = 150
 CLOUDS = {
     "aws(bleepstore)": "Amazon S3",
     "gcp(fake-gcs)": "Google Cloud Storage",
@@ -89,6 +90,8 @@ def main() -> None:
             for part in options.parts:
                 peak = measure(name, options.size * MIB, part * MIB)
                 bench.record("peak", CLOUDS[name], f"parts of {part} MiB", peak / 1e6, "MB")
+    if any(figure.value > MAX_MEGABYTES for figure in bench.results.figures):
+        raise SystemExit(f"A gateway used more than {MAX_MEGABYTES} MB.")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The programs that only ``make`` starts find all that they import."""
+"""The program that only ``make`` starts finds all that it imports."""
 
 import subprocess
 import sys
@@ -10,9 +10,8 @@ from tests.support.repository import ROOT
 pytestmark = pytest.mark.full
 
 
-@pytest.mark.parametrize("name", ["matrix", "memory"])
-def test_program_starts_without_the_paths_of_pytest(name: str) -> None:
-    command = [sys.executable, "-m", f"{__package__}.{name}", "--help"]
+def test_matrix_starts_without_the_paths_of_pytest() -> None:
+    command = [sys.executable, "-m", f"{__package__}.matrix", "--help"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("usage: ")
