@@ -283,7 +283,7 @@ class BatchReads(ABC):
 
 
 class FolderTarget(ABC):
-    """An optional second base class for a target of backups that must sync folders. Since API 2.8.
+    """An optional second base class for a backup target that writes batches or syncs folders. Since API 2.8.
 
     A folder is a path below the target, such as ``blobs/7f``. The target itself is ``""``.
     """

@@ -70,6 +70,6 @@ def use_signer(client: Any) -> None:
 
 
 def _choose(signature_version: Any, signing_name: str, **_: Any) -> str | None:
-    # The SDK keeps all other cases, such as directory buckets and multi-region access points.
+    # The SDK keeps all other cases, such as S3 on Outposts.
     is_ordinary = signature_version in ("v4", "s3v4") and signing_name == "s3"
     return _NAME if is_ordinary else None

@@ -66,7 +66,7 @@ Body: TypeAlias = Pieces | IO[bytes]
 
 
 class Budget:
-    """The memory that all spools share. It needs no lock: only the event loop calls it."""
+    """The memory that spools share. It has no lock, so only the event loop may call a shared one."""
 
     def __init__(self, limit: int, folder: Path | None = None) -> None:
         self.folder = folder
@@ -101,7 +101,7 @@ class Spool:
         return self._file is None
 
     def keep(self, data: bytes) -> bool:
-        """Append in memory, on the event loop. If it returns ``False``, call :meth:`spill` instead."""
+        """Append in memory, without blocking. If it returns ``False``, call :meth:`spill` instead."""
         if self._file is not None or self.size + len(data) > SMALL or not self._budget.take(len(data)):
             return False
         self._taken += len(data)

@@ -3,8 +3,9 @@
 # The *canonical request* is a text with the method, path, query, signed headers and payload hash of the
 # request `x`. The *string to sign* contains its hash, and the signature is an HMAC of that string.
 #
-# `verify` first tries the request exactly as it was sent, then its canonical form, and then the known
-# deviations of clients and proxies. If none matches, it refuses the request with SignatureDoesNotMatch.
+# `verify` first tries the request as it was sent, except that it sorts the query of a presigned URL. Then it
+# tries the canonical form, and the known deviations of clients and proxies. If none matches, it refuses the
+# request with SignatureDoesNotMatch.
 # `sigv4.py` has already checked the time, the region and the access key. The body is checked when it is read.
 #
 # Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html

@@ -1,7 +1,7 @@
 """Provides the memory into which the bytes of a connection are read.
 
 The event loop asks for memory before each read. Heads and small bodies are read into a buffer that all
-connections of a server share, and are copied for the parser. If the application wants a large piece of a body
+connections of a server share, and the parser reads it there. If the application wants a large piece of a body
 of known length, it is read directly into the ``bytes`` that the application gets, without a copy. From then
 on, the body bypasses the parser. Such a read never extends beyond the end of the body, so the parser gets the
 next request from its first byte.

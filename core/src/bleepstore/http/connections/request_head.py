@@ -44,8 +44,7 @@ def read_framing(headers: Headers, version: str) -> tuple[int | None, bool]:
             raise S3Error("NotImplemented", Header="Transfer-Encoding")
         return None, expects_continue
     # The parser has checked that there is only one length, and that it is a number.
-    length = values.get(b"content-length")
-    return 0 if length is None else int(length), expects_continue
+    return int(values.get(b"content-length", 0)), expects_continue
 
 
 def split_target(url: bytes) -> tuple[bytes | None, bytes, bytes]:
