@@ -6,6 +6,7 @@ A test without it must run wherever BleepStore does, so it fails if it starts an
 from __future__ import annotations
 
 import os
+import platform
 import shutil
 import signal
 import sys
@@ -22,6 +23,8 @@ EVERYWHERE = {"false", "git", "sh", "sleep"}
 FIXTURES = {"emulator", "browser", "proxy"}
 """A test with one of these fixtures gets the marker automatically."""
 
+# Importing Azure's SDK asks for this, which starts `uname` only the first time. Any test can be that import.
+platform.processor()
 
 _running: list[pytest.Item] = []
 
