@@ -14,6 +14,7 @@ from __future__ import annotations
 import os
 import resource
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -53,7 +54,8 @@ def new_target(kind: str, folder: Path) -> Iterator[Target]:
         with delayed_link(service.port, ROUND_TRIP) as delayed_url:
             endpoint = delayed_url if kind == "delayed" else service.url
             variables = {**service.aws_variables(), "AWS_ENDPOINT_URL": endpoint}
-            yield Target(f"s3://{BUCKET}/store", f"s3:{endpoint}/{BUCKET}/store", variables)
+            place = f"{BUCKET}/{folder.parent.name}"
+            yield Target(f"s3://{place}", f"s3:{endpoint}/{place}", variables)
     finally:
         service.stop()
 
@@ -69,8 +71,8 @@ def cpu_of_children() -> float:
 
 def measure(bench: Bench, server: BleepStore, row: str, kind: str, *, with_restic: bool) -> None:
     """Back up the store of a server to a new target, and restore it."""
-    folder = bench.directory / "run"
-    folder.mkdir()
+    # Each run needs a new URL, because a store refuses a target that has lost its earlier backups.
+    folder = Path(tempfile.mkdtemp(prefix="run-", dir=bench.directory))
     with new_target(kind, folder / "target") as target:
         variables = {**target.variables, **server.code, "RESTIC_PASSWORD": "benchmark"}
         if with_restic:

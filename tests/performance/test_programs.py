@@ -22,7 +22,7 @@ SHORT = {
     "startup": [*ALONE, "--idle", "0"],
     "idle_memory": ["--environments", sys.prefix, "--idle", "0"],
     "scale": ["--keys", "2000"],
-    "restores": ["--small", "3", "--large", "1"],
+    "restores": ["--small", "3", "--large", "1", "--rounds", "2"],
     "backups": ["--objects", "1500"],
     "encryption": ["--only", "GET 1 KB", "--old", "HEAD"],
     "gateway": [],
