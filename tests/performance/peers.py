@@ -23,6 +23,7 @@ from servers import BleepStore, Cluster, Given, Node, Program, Server, free_port
 TOOLS = Path(__file__).resolve().parents[2] / ".tools"
 PROGRAMS = Path(os.environ.get("BLEEPSTORE_PEERS", TOOLS / "peers")) / "bin"
 EMULATORS = TOOLS / "emulators"
+FIRST_BUCKET = "first-answer"
 
 
 @dataclass
@@ -148,6 +149,10 @@ class MinIONode(MinIO):
             # In a container, a node must be told its address: https://github.com/minio/minio/pull/19453
             "_MINIO_SERVER_LOCAL": f"127.0.0.1:{self.port}",
         }
+
+    def ready(self) -> bool:
+        """A node can create a bucket before it reaches enough drives to store an object."""
+        return _makes_bucket(self) and _accepts_put(self, f"{FIRST_BUCKET}/{self.port}")
 
 
 @dataclass
@@ -324,7 +329,11 @@ def given(text: str, directory: Path) -> Server:
 
 def _makes_bucket(peer: Server) -> bool:
     """Whether the server can create a bucket. Before that, it answers with errors."""
-    request = peer.presigner().request("PUT", "first-answer")
+    return _accepts_put(peer, FIRST_BUCKET)
+
+
+def _accepts_put(peer: Server, path: str) -> bool:
+    request = peer.presigner().request("PUT", path)
     connection = http.client.HTTPConnection("127.0.0.1", peer.port, timeout=5)
     if peer.tls:
         context = ssl.create_default_context(cafile=peer.tls.ca)
