@@ -71,7 +71,7 @@ def main() -> None:
             idle_server(rest=0)
             version, bare = bare_interpreter(programs / "python")
             started, used = idle_server(options.idle)
-            sizes = {"bare interpreter": bare, "after the start": started, "after the first use": used}
+            sizes = {"bare interpreter": bare, "after startup": started, "after the first use": used}
             for column, size in sizes.items():
                 bench.record("resident", f"Python {version}", column, size / 1e6, "MB")
 

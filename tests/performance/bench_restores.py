@@ -30,7 +30,7 @@ from stores import put_random_objects
 
 RESTIC = ROOT / ".tools/clients/programs/bin/restic"
 ROUND_TRIP = 0.030
-TARGETS = {"file": "`file://`", "s3": "`s3://`", "delayed": "`s3://`, 30 ms away"}
+TARGETS = {"file": "`file://`", "s3": "`s3://`", "delayed": "`s3://`, 30 ms round trip"}
 
 
 @dataclass

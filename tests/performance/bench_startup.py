@@ -48,7 +48,7 @@ def measure_round(bench: Bench) -> None:
         bench.record("startup", "time to start", server.name, server.timed_start(), "s")
     time.sleep(bench.options.idle)
     for server in bench.servers:
-        record_memory(server, "after the start", resident(server.pids()))
+        record_memory(server, "after startup", resident(server.pids()))
     for server in bench.servers:
         with Peak(lambda server=server: resident(server.pids())) as peak:
             errors = work(server, bench.options.seconds)

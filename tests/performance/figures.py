@@ -116,7 +116,10 @@ def table_with_variation(figures: Sequence[Figure]) -> str:
         return f"{table(figures)}\n\n*Each figure is from one run.*"
     rounds = max(len(figure.values) for figure in repeated)
     deviations = [figure.deviation for figure in repeated]
-    return (
-        f"{table(figures)}\n\n*Medians of {rounds} rounds. The farthest round is {median(deviations):.0%} "
-        f"off in a typical cell, and {max(deviations):.0%} in the worst.*"
+    note = (
+        f"Medians of {rounds} rounds, which deviate by up to {median(deviations):.0%} in a typical cell "
+        f"and {max(deviations):.0%} in the worst."
     )
+    if len(repeated) < len(figures):
+        note += f"\n{len(figures) - len(repeated)} of the {len(figures)} figures are from one run."
+    return f"{table(figures)}\n\n*{note}*"

@@ -26,9 +26,10 @@ SUMMARY = {
     "PUT 1 KB, presigned": ("throughput", "rate", "PUT 1 KB"),
     "DELETE, presigned": ("throughput", "rate", "DELETE 1 KB"),
     "LIST 1,000 keys, presigned": ("throughput", "rate", "LIST 1,000 keys"),
-    "GET 10 MiB, from disk": ("sdk", "rate", "GET 10 MiB, cold"),
+    "GET 10 MiB, not in the page cache": ("sdk", "rate", "GET 10 MiB, cold"),
     "PUT 10 MiB, signed chunks": ("sdk", "rate", "PUT 10 MiB, signed chunks"),
-    "memory after the start": ("startup", "startup", "memory after the start"),
+    "memory after startup": ("startup", "startup", "memory after startup"),
+    "peak memory under load": ("startup", "startup", "memory under load, at its peak"),
 }
 """The rows of the README's table: the program, the table and the row that each one repeats."""
 
