@@ -2,14 +2,16 @@
 
 import asyncio
 import socket
+import sys
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, ExitStack, suppress
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.connections.unread_replies import UnreadReplies
+from bleepstore.storage._stalls import unacknowledged
 
 pytestmark = pytest.mark.anyio
 
@@ -36,51 +38,63 @@ async def long_reply(x: Exchange) -> Reply:
     return Reply(body=Pieces(), length=PIECE * PIECES)
 
 
-@pytest.mark.ci
-async def test_clients_that_read_nothing_are_cut_and_one_that_reads_slowly_is_not(serve: Any) -> None:
-    async with serve(long_reply) as wire, asyncio.timeout(100), AsyncExitStack() as stack:
-        reader, writer = await wire.connect()
-        writer.write(GET)
-        await reader.readuntil(b"\r\n\r\n")
-        (slow,) = wire.state.connections
-        replies = wire.state.unread_replies
-        replies.limit = LIMIT
+def waiting_reply(connection: socket.socket | None = None) -> Mock:
+    """The transport of a reply with one unread piece in the process."""
+    return Mock(get_write_buffer_size=lambda: PIECE, get_extra_info=lambda _: connection)
 
-        received = 0
+
+@pytest.mark.ci
+async def test_clients_that_read_nothing_are_cut(serve: Any) -> None:
+    async with serve(long_reply) as wire, asyncio.timeout(100), AsyncExitStack() as stack:
+        wire.state.unread_replies.limit = LIMIT
         for _ in range(CLIENTS):
             idle = stack.enter_context(socket.create_connection(("127.0.0.1", wire.port)))
             idle.sendall(GET)
-            received += len(await reader.readexactly(PIECE // 4))
+            idle.setblocking(False)
+            with suppress(ConnectionResetError):
+                await asyncio.get_running_loop().sock_recv(idle, 1)  # the reply has started
 
-        # Wait until each idle client is disconnected, or its socket buffer is full.
-        while not all(
-            connection is slow or connection.flow.write_paused for connection in wire.state.connections
-        ):
-            if received < PIECE * (PIECES - 2):
-                received += len(await reader.read(PIECE // 64))
+        # Wait until each client is disconnected, or its socket buffer is full.
+        connections = wire.state.connections
+        while not all(connection.flow.write_paused for connection in connections):
             await asyncio.sleep(0.001)
 
-        assert len(wire.state.connections) < 1 + CLIENTS
-        assert (
-            sum(connection.transport.get_write_buffer_size() for connection in wire.state.connections)
-            <= LIMIT + PIECE
-        )
-        assert slow in wire.state.connections
+        assert 0 < len(connections) < CLIENTS
+        unread = sum(connection.transport.get_write_buffer_size() for connection in connections)
+        assert unread <= LIMIT + PIECE
 
-        # A late ACK looks like a read. If all idle clients seem to read, the newest reply is cut: this one.
-        replies.limit = LIMIT + 2 * PIECE * PIECES
-        received += len(await reader.read())
-        assert received == PIECE * PIECES
-        writer.close()
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has a count of unacknowledged bytes")
+def test_client_that_reads_slowly_is_not_cut() -> None:
+    """Its reply has waited longest, and only the kernel has noticed the reads."""
+    with ExitStack() as stack:
+        listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
+        client = stack.enter_context(socket.create_connection(listener.getsockname(), timeout=60))
+        connection = stack.enter_context(listener.accept()[0])
+        connection.setblocking(False)
+        with suppress(BlockingIOError):
+            while True:
+                connection.send(bytes(PIECE))
+        replies = UnreadReplies(LIMIT)
+        slow = waiting_reply(connection)
+        replies.add(slow, ("a", ""))
+
+        before = unacknowledged(connection)
+        while unacknowledged(connection) >= before:
+            client.recv(4096)
+        idle = [waiting_reply() for _ in range(4)]
+        for transport in idle:
+            replies.add(transport, ("a", ""))
+
+        assert not slow.abort.called
+        assert [transport.abort.called for transport in idle] == [True, False, False, False]
 
 
 @pytest.mark.parametrize("busy_holder", [("b", ""), ("a", "user")], ids=["account", "user"])
 def test_unread_replies_of_one_user_do_not_end_the_download_of_another(busy_holder: tuple[str, str]) -> None:
     """A holder is a pair of account and user."""
     replies = UnreadReplies(LIMIT)
-    download, *unread = [
-        Mock(get_write_buffer_size=lambda: PIECE, get_extra_info=lambda _: None) for _ in range(6)
-    ]
+    download, *unread = [waiting_reply() for _ in range(6)]
 
     replies.add(download, ("a", ""))
     for transport in unread:
