@@ -248,7 +248,8 @@ def emptied_by_jobs(directory: Path, workers: int, size: int) -> None:
     """Fill a file system with objects of a size, and delete them with ``bleepstore batch``."""
     disk = directory / "data"
     disk.mkdir(parents=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", disk], check=True)
+    # A smaller disk has a smaller reserve, and pages that are only in the log may then leave none for a job.
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=128m", "tmpfs", disk], check=True)
     server = ServerProcess(directory, workers=workers, settings=SETTINGS)
 
     def batch(*words: str) -> str:
