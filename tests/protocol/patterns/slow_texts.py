@@ -7,6 +7,7 @@ their pieces. It finds the usual mistakes, and proves nothing.
 
 from __future__ import annotations
 
+import gc
 import re
 import signal
 import time
@@ -38,14 +39,19 @@ class Text(NamedTuple):
 
 def processor_seconds(function: Callable[[Any], object], text: str | bytes) -> float:
     """The time of one call. It is interrupted after a timeout, because it could take years."""
-    started = time.thread_time()
-    with suppress(TimeoutError):
-        signal.setitimer(signal.ITIMER_VIRTUAL, _TIMEOUT)
-        try:
-            function(text)
-        finally:
-            signal.setitimer(signal.ITIMER_VIRTUAL, 0)
-    return time.thread_time() - started
+    # Collecting the garbage of earlier tests can take longer than the timeout.
+    gc.disable()
+    try:
+        started = time.thread_time()
+        with suppress(TimeoutError):
+            signal.setitimer(signal.ITIMER_VIRTUAL, _TIMEOUT)
+            try:
+                function(text)
+            finally:
+                signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+        return time.thread_time() - started
+    finally:
+        gc.enable()
 
 
 def interrupt(*_: object) -> None:
