@@ -78,6 +78,24 @@ async def test_each_read_of_a_round_gets_its_own_reply_and_context(serve):
     assert bodies == [f"none /{path}".encode() for path in paths]
 
 
+@pytest.mark.parametrize("method", ["GET", "DELETE"])
+async def test_request_inherits_no_context_from_earlier_ones_on_its_connection(serve, method):
+    async def answer(x):
+        before = VISITOR.get()
+        VISITOR.set(x.raw_path)
+        return Reply(body=before.encode())
+
+    async with serve(answer) as wire:
+        reader, writer = await wire.connect()
+        writer.write(request("first", method) + request("pipelined", method))
+        bodies = [await read_body(reader), await read_body(reader)]
+        writer.write(request("later", method))
+        bodies.append(await read_body(reader))
+        writer.close()
+
+    assert bodies == [b"none"] * 3
+
+
 async def test_read_that_waits_delays_no_other(serve):
     released = asyncio.Event()
 

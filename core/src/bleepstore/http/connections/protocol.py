@@ -57,6 +57,8 @@ class HttpProtocol(asyncio.Protocol):
         self.receiver = Receiver(self, state.input)
         transport.set_protocol(self.receiver)
         self.flow = Flow(self.transport, state.unread_replies)
+        self.initial_context = copy_context()
+        """Each request gets a copy. The current context may be that of the previous request."""
 
         self.server = socket_address(transport.get_extra_info("sockname"))
         peer = transport.get_extra_info("peername")
@@ -359,7 +361,7 @@ class HttpProtocol(asyncio.Protocol):
 
     def _run(self, cycle: RequestCycle, work: Work) -> None:
         self.running = cycle
-        context = copy_context()
+        context = self.initial_context.copy()
         self.flow.context = context
 
         # A connection beyond the server's limit is a guest. Whether it may stay depends on its account, so
