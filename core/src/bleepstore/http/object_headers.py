@@ -95,14 +95,20 @@ def object_attributes(
         if encoding:
             kept["content-encoding"] = encoding
     target = kept.get("x-amz-website-redirect-location")
-    if target is not None and not target.startswith(REDIRECT_PREFIXES):
-        raise S3Error("InvalidRedirectLocation")
+    if target is not None:
+        check_redirect(target)
     return Attributes(
         headers=kept,
         metadata=user_metadata(headers),
         storage_class=storage_class(headers, services, default_class),
         encryption=encryption,
     )
+
+
+def check_redirect(target: str) -> None:
+    """Raises S3Error InvalidRedirectLocation unless a website redirect is a path or an HTTP URL."""
+    if not target.startswith(REDIRECT_PREFIXES):
+        raise S3Error("InvalidRedirectLocation")
 
 
 def stored_encoding(header: str) -> str:

@@ -15,7 +15,12 @@ from bleepstore.errors import S3Error, invalid_argument
 from bleepstore.exchange import CopySource, Exchange, Reply
 from bleepstore.http.conditions import write_condition
 from bleepstore.http.dates import iso_time
-from bleepstore.http.object_headers import object_attributes, reject_unsupported_headers, storage_class
+from bleepstore.http.object_headers import (
+    check_redirect,
+    object_attributes,
+    reject_unsupported_headers,
+    storage_class,
+)
 from bleepstore.http.ranges import Span
 from bleepstore.metadata import Attributes, Encryption, Lock, ObjectProperties, ObjectRecord
 from bleepstore.metadata.commands import CopyObject
@@ -180,6 +185,7 @@ def _copied_attributes(x: Exchange, record: ObjectRecord) -> Attributes:
     attributes = record.properties.attributes
     headers = {name: value for name, value in attributes.headers.items() if name != REDIRECT}
     if x.headers.get(REDIRECT):
+        check_redirect(x.headers[REDIRECT])
         headers[REDIRECT] = x.headers[REDIRECT]
     requested = storage_class(x.headers, x.services, default_class(x))
     return Attributes(headers=headers, metadata=attributes.metadata, storage_class=requested)
