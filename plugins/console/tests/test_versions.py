@@ -56,6 +56,16 @@ def test_deletion_is_undone_with_one_click(console, s3, bucket, page, contents):
     assert 'name="undo"' not in page(prefix="a/")
 
 
+def test_restored_version_keeps_its_redirect_and_storage_class(console, s3, bucket):
+    properties = {"WebsiteRedirectLocation": "/elsewhere", "StorageClass": "STANDARD_IA"}
+    version = s3.put_object(Bucket=bucket, Key="k", Body=b"old", **properties)["VersionId"]
+    s3.put_object(Bucket=bucket, Key="k", Body=b"newer")
+    console.post(f"/buckets/{bucket}/versions", data={"key": "k", "version": version})
+    restored = s3.get_object(Bucket=bucket, Key="k")
+    assert restored["Body"].read() == b"old"
+    assert {name: restored.get(name) for name in properties} == properties
+
+
 def test_undo_is_not_offered_if_the_bucket_keeps_nothing(console, s3):
     s3.create_bucket(Bucket="without-versions")
     s3.put_object(Bucket="without-versions", Key="k", Body=b"")

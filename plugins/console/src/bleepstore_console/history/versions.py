@@ -48,7 +48,7 @@ async def restore(visitor: Visitor) -> Response:
             return await visitor.page(
                 "history/ask_before_restore.html", bucket=bucket, key=key, version=version, versioning=state
             )
-    headers = Properties(await visitor.client.head_object(bucket, key, version)).encryption_headers()
+    headers = Properties(await visitor.client.head_object(bucket, key, version)).for_unlocked_copy()
     await visitor.client.copy_object(bucket, key, bucket, key, source_version=version, headers=headers)
     visitor.tell("The version was restored. It is now the latest one.")
     return RedirectResponse(address(f"/buckets/{bucket}/versions", key=key), 303)

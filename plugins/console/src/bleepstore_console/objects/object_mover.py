@@ -125,8 +125,7 @@ class Mover:
         check_length(target.key)
         if not replace:
             await self._check_free(target)
-        kept = Properties(source.object).for_copy()
-        headers = {name: text for name, text in kept.items() if not name.startswith(LOCK)}
+        headers = Properties(source.object).for_unlocked_copy()
         return await self._write(source, target, headers if replace else headers | ONLY_NEW)
 
     async def rewrite(self, source: Source, headers: Mapping[str, str]) -> None:

@@ -107,11 +107,18 @@ class Properties:
         names = (ENCRYPTION, KMS_KEY, f"{ENCRYPTION}-bucket-key-enabled")
         return {name: self._headers[name] for name in names if name in self._headers}
 
-    def for_copy(self) -> dict[str, str]:
-        """Request headers for the properties that S3 does not copy: storage class, encryption and others."""
+    def for_unlocked_copy(self) -> dict[str, str]:
+        """Request headers for the storage class, the encryption and the redirect, which S3 does not copy."""
         headers = {"x-amz-storage-class": self._headers.get("x-amz-storage-class", "STANDARD")}
         headers |= self.encryption_headers()
-        kept = [REDIRECT, *((LOCK_MODE, LOCK_END) if self.locked_until else ())]
+        if REDIRECT in self._headers:
+            headers[REDIRECT] = self._headers[REDIRECT]
+        return headers
+
+    def for_copy(self) -> dict[str, str]:
+        """The same as :meth:`for_unlocked_copy`, with the retention and the legal hold."""
+        headers = self.for_unlocked_copy()
+        kept = (LOCK_MODE, LOCK_END) if self.locked_until else ()
         headers |= {name: self._headers[name] for name in kept if name in self._headers}
         return {**headers, LEGAL_HOLD: "ON"} if self.is_held else headers
 
