@@ -96,6 +96,13 @@ async def test_later_format_is_refused(root: Path, storage: LocalBackend):
     assert "format 3" in await refusal(root, StoreMismatch)
 
 
+@pytest.mark.parametrize("rest", [" 1", " 2", " 1\n\n", "  1\n", "\t1\n", "\n", ""])
+async def test_id_that_was_written_by_hand_is_refused_with_the_correct_form(root, storage, rest):
+    await storage.stop()
+    (root / "store-id").write_text(STORE + rest)
+    assert "a space, the format and a newline" in await refusal(root, StoreMismatch)
+
+
 async def test_format_of_several_disks_without_their_list_is_refused(root: Path, storage: LocalBackend):
     await storage.stop()
     (root / "store-id").write_text(f"{STORE} 2\n")

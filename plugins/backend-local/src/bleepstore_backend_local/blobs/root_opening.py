@@ -79,10 +79,13 @@ def identify_root(root: Path, store_id: str, *, fresh: bool, durable: bool) -> N
         )
     if stored in (id_line(store_id, ONE_DISK), id_line(store_id, SEVERAL_DISKS)):
         return
-    name, _, version = stored.partition(" ")
+    name, *rest = stored.split() or [""]
     if name == store_id:
+        version = " ".join(rest)
+        if version in ("", str(ONE_DISK), str(SEVERAL_DISKS)):
+            raise StoreMismatch(f"{path}: must contain only the id, a space, the format and a newline")
         raise StoreMismatch(
-            f"{root}: has format {version.strip()}, but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
+            f"{root}: has format {version}, but this release needs {ONE_DISK} or {SEVERAL_DISKS}"
         )
     reason = "the metadata is new" if fresh else "the metadata belongs to another store"
     raise StoreMismatch(f"{root}: belongs to store {name}, not to {store_id}: {reason}")
