@@ -43,3 +43,21 @@ def test_silent_nodes_do_not_count_for_clock_check() -> None:
         check.error(now)
     assert check.error(4000) == 60_000
     assert check.error(9000) == 0
+
+
+def test_wrong_clock_stays_wrong_if_one_of_two_other_nodes_stops() -> None:
+    check = ClockCheck()
+    for now in (0, 3000):
+        check.process_time("one", 60_000, now)
+        check.process_time("two", 60_000, now)
+        check.update(now)
+    assert check.fault
+
+    for now in (6000, 9000, 12_000):
+        check.process_time("one", 60_000, now)
+        check.update(now)
+        assert check.fault
+
+    check.process_time("one", 0, 13_000)
+    check.update(13_000)
+    assert not check.fault

@@ -55,7 +55,9 @@ class ClockCheck:
         """
         others = [difference for difference, at in self._differences.values() if now - at < FRESH]
         wrong = [difference for difference in others if abs(difference) > TOLERANCE]
-        if len(others) < 2 or 2 * len(wrong) <= len(others):
+        # A clock that is known to be wrong does not become correct because one of the other nodes stops.
+        needed = 1 if self.fault else 2
+        if len(others) < needed or 2 * len(wrong) <= len(others):
             self._wrong_since = None
             return 0
         if self._wrong_since is None:
