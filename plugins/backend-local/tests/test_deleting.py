@@ -1,7 +1,7 @@
 """Deletes and the cleanup after a crash remove the right files on all disks, and no others."""
 
 import pytest
-from bleepstore.storage import Unavailable
+from bleepstore.storage import BackendFailed, Unavailable
 from bleepstore_backend_local.blobs.journal import Journal
 from bleepstore_backend_local.disk_commands.adding import add_disk
 
@@ -56,6 +56,20 @@ async def test_cleanup_removes_only_unfinished_files_that_no_process_writes(stor
     for disk in (root, second):
         assert names_in(disk / "tmp") == {own, living, "notes"}
         assert names_in(disk / "blobs/00") == {dead}
+
+
+async def test_cleanup_names_an_unfinished_file_that_it_cannot_remove_and_removes_the_others(storage, root):
+    names = [f"{number:032x}" for number in range(40)]
+    stuck = set(names[::4])
+    for name in names:
+        if name in stuck:
+            (root / "tmp" / name).mkdir()
+        else:
+            (root / "tmp" / name).touch()
+    with pytest.raises(BackendFailed) as raised:
+        await storage.abandoned()
+    assert names_in(root / "tmp") == stuck
+    assert any(f"tmp/{name}" in str(raised.value) for name in stuck)
 
 
 async def test_cleanup_keeps_an_unknown_file_among_the_journals(storage, root):

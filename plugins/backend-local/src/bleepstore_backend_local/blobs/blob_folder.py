@@ -162,8 +162,15 @@ class BlobFolder:
         # so each listed file of a running write is in a journal. The other order could remove a new file.
         unfinished = {path.name for path in (self._root / "tmp").iterdir() if is_name(path.name.encode())}
         being_written = self.journal.living()
+        failure: OSError | None = None
         for name in unfinished - being_written:
-            self.remover.remove(self.temporary(name))
+            try:
+                self.remover.remove(self.temporary(name))
+            except OSError as error:  # the other files are still removed
+                error.strerror = f"cannot remove tmp/{name}: {error.strerror}"
+                failure = error
+        if failure is not None:
+            raise failure
 
     async def call(self, work: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T:
         """Run file operations other than writes in a thread."""
