@@ -6,7 +6,7 @@ Plugins are found through the entry-point group ``bleepstore``. ``testing`` only
 bundled plugin with the test tools.
 """
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 from bleepstore.old_names import renamed_modules
 

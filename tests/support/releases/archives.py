@@ -36,7 +36,7 @@ SUFFIX = ".tar.xz"
 DECOMPRESSED = ROOT / ".pytest_cache" / "archives"
 """An archive holds up to 90 MB, and ``tarfile`` would decompress them twice for each test."""
 RELEASES = sorted(path.name.removesuffix(SUFFIX) for path in FOLDER.glob(f"*{SUFFIX}"))
-LAST_RELEASE = "cca0934"
+LAST_RELEASE = "d356525"
 """The plugin API and the feature levels of this release are closed. A cluster can be upgraded from it."""
 
 FIRST, *OTHERS = (Account(*keys) for keys in ACCOUNTS.values())

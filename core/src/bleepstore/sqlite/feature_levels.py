@@ -10,7 +10,7 @@ import logging
 
 from bleepstore import __version__
 
-RELEASES = {1: "0.1", 4: "0.2", 10: "0.3", 16: "0.4", 18: "0.5", 22: "0.6"}
+RELEASES = {1: "0.1", 4: "0.2", 10: "0.3", 16: "0.4", 18: "0.5", 22: "0.6", 23: "0.8"}
 """Earlier releases by the highest feature level that they open."""
 
 log = logging.getLogger("bleepstore.sqlite")
