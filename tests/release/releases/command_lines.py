@@ -29,22 +29,6 @@ def accepts(parser: argparse.ArgumentParser, line: Sequence[str]) -> bool:
     return False
 
 
-def command_of(parser: argparse.ArgumentParser, line: Sequence[str]) -> argparse.ArgumentParser:
-    """The parser of the command with which a line begins."""
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            return command_of(action.choices[line[0]], line[1:])
-    return parser
-
-
-def meanings(parser: argparse.ArgumentParser, word: str) -> list[argparse.Action]:
-    """The options that a word can mean. argparse refuses it if there are several."""
-    actions = parser._option_string_actions
-    return (
-        [actions[word]] if word in actions else [actions[name] for name in actions if name.startswith(word)]
-    )
-
-
 def command_lines(root: argparse.ArgumentParser) -> Iterator[list[str]]:
     """A line for each command, and one for each name of each of its options."""
     for names, parser in _commands(root, ()):

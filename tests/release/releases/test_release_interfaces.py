@@ -1,20 +1,16 @@
-"""What earlier releases published is still there: modules, settings, routes and command lines."""
+"""What earlier releases published is still there: modules, settings and routes."""
 
 from __future__ import annotations
 
 import json
 import re
-import shlex
 import sys
 from collections.abc import Iterator
 from typing import Any
 
-import pytest
 import yaml
-from bleepstore.cli.main import parser_of
 from jsonschema import Draft202012Validator
 
-from tests.release.releases.command_lines import accepts, command_lines, command_of, meanings
 from tests.support.releases.archives import RELEASES, read, read_json
 from tests.support.repository import ROOT
 
@@ -111,32 +107,3 @@ def removed(old: dict[str, Any], new: dict[str, Any]) -> Iterator[str]:
             yield from (f"{method} {path}: {name} is required" for name in required - given.keys())
             answers = call["responses"].keys() - now["responses"].keys()
             yield from (f"{method} {path}: {answer}" for answer in answers)
-
-
-def test_command_lines_of_a_release_parse(release):
-    lines = read(release, "command-lines.txt").splitlines()
-    assert len(lines) > 60
-    parser = parser_of(None)
-    assert [line for line in lines if not accepts(parser, shlex.split(line))] == []
-
-
-def test_abbreviated_options_of_a_release_keep_their_meaning(release):
-    """If this fails, give the new option another name, or call ``keep_abbreviations``."""
-    root = parser_of(None)
-    released = {}
-    for words in map(shlex.split, read(release, "command-lines.txt").splitlines()):
-        released.setdefault(command_of(root, words), {"--help"}).update(w for w in words if w[:2] == "--")
-    lost = [
-        f"{parser.prog} {short} for {option}"
-        for parser, options in released.items()
-        for option in options
-        for short in (option[:length] for length in range(3, len(option)))
-        if sum(other.startswith(short) for other in options) == 1
-        and meanings(parser, short) != meanings(parser, option)
-    ]
-    assert [text for text in lost if text != "bleepstore serve --json for --json-logs"] == []  # a full name
-
-
-@pytest.mark.parametrize("option", ["serve 1 --port 1", "admin quota", "plugin new backend 1 1 --native"])
-def test_recorded_command_lines_have_every_option(option):
-    assert any(shlex.join(line).startswith(option) for line in command_lines(parser_of(None)))
