@@ -79,7 +79,7 @@ class ServiceCaller(NamedTuple):
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class Session(HashableValue):
-    """Temporary credentials from STS. Since API 2.5."""
+    """Temporary credentials from STS."""
 
     name: str
     """The name that the client chose, or else the temporary access key."""
@@ -111,15 +111,15 @@ class Identity(HashableValue):
     service: ServiceCaller | None = None
     """Set if the server writes for the configuration of a bucket. ``account`` is then the first one."""
     session: Session | None = None
-    """Set if temporary credentials of the account or user signed. Since API 2.5."""
+    """Set if temporary credentials of the account or user signed."""
     limits: tuple[tuple[PolicyText, ...], ...] = ()
     """The policy of the access key, and the policies of the session. The server refuses an access unless each
-    of the two allows it, whatever the authorizers vote. Since API 2.5."""
+    of the two allows it, whatever the authorizers vote."""
     expires: int | None = None
-    """When the access key or the session ends, in milliseconds since 1970. Since API 2.5."""
+    """When the access key or the session ends, in milliseconds since 1970."""
     key_hash: int | None = field(default=None, repr=False, compare=False)
     """Set by the server for the key of a user. Within one process, it changes if the access key gets another
-    secret key or another user. Since API 2.5."""
+    secret key or another user."""
 
     @property
     def anonymous(self) -> bool:
@@ -154,7 +154,7 @@ class Accounts(Protocol):
 
 
 class UserKey(NamedTuple):
-    """An active access key of a user. Since API 2.5."""
+    """An active access key of a user."""
 
     user: User
     secret: Secret

@@ -128,14 +128,14 @@ class CallSpec:
     content: tuple[str, ...] = ()
     """Required members of the body. If both this and ``optional`` are empty, the call has no body."""
     optional: tuple[str, ...] = ()
-    """Members that the body may have in addition. Since API 2.5."""
+    """Members that the body may have in addition."""
     permission: Permission | None = None
     """The permission of S3 that the call needs for the bucket in its path. ``None``: the call is for
     administrators."""
     alternative: Permission | None = None
     """A permission for the keys below ``prefix`` that suffices instead of ``permission``."""
     for_everybody: bool = False
-    """The call needs a signature but no permission, because it only describes the caller. Since API 2.5."""
+    """The call needs a signature but no permission, because it only describes the caller."""
 
     def match(self, segments: list[str]) -> Mapping[str, str] | None:
         """Values for the names in the path, or ``None`` if the path is another one."""

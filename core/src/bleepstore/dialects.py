@@ -2,7 +2,6 @@
 
 A plugin returns a :class:`DialectSpec` from the hook ``bleepstore_dialects``, and the setting
 ``server.dialect`` chooses it. The store records the name, and then opens only if a plugin has this dialect.
-Since API 2.6.
 """
 
 from __future__ import annotations

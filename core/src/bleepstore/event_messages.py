@@ -1,4 +1,4 @@
-"""The JSON messages about events, which targets and listeners receive. Since API 2.5.
+"""The JSON messages about events, which targets and listeners receive.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
 The format ``minio`` is for programs that were written for MinIO:

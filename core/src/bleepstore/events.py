@@ -23,7 +23,7 @@ CLIENT_SEPARATOR = "\n"
 CLIENT_LEVEL = 11
 """The feature level from which the nodes of a cluster know this part."""
 RESTORE_COMPLETED = "s3:ObjectRestore:Completed"
-"""The name of the event that has a :class:`RestoredCopy`. Since API 2.5."""
+"""The name of the event that has a :class:`RestoredCopy`."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -95,7 +95,7 @@ class ReplicationFailure(HashableValue):
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class RestoredCopy(HashableValue):
-    """The temporary copy of an archived version. S3 calls it ``restoreEventData``. Since API 2.5."""
+    """The temporary copy of an archived version. S3 calls it ``restoreEventData``."""
 
     storage_class: str
     """The storage class of the version."""
@@ -147,10 +147,10 @@ class Event(HashableValue):
     """Names in lower case and values of the object's stored headers, such as ``content-type`` and
     ``x-amz-meta-*``. Recorded if ``origin`` has an ``access_key``, unless the object was removed."""
     restored: RestoredCopy | None = None
-    """The copy that ``s3:ObjectRestore:Completed`` reports. Since API 2.5."""
+    """The copy that ``s3:ObjectRestore:Completed`` reports."""
     epoch: int = 0
     """When the store was last restored from a backup before this event, in milliseconds since 1970; 0: never.
-    The pair of ``epoch`` and ``seq`` also orders the events that a restore has undone. Since API 2.6."""
+    The pair of ``epoch`` and ``seq`` also orders the events that a restore has undone."""
 
 
 class EventSink(ABC):

@@ -177,7 +177,7 @@ class Reply(Value):
     body: bytes | BodyStream = b""
     length: int | None = None
     endless: bool = False
-    """The body waits for events, so its duration counts as 0 for load and latency. Since API 2.5."""
+    """The body waits for events, so its duration counts as 0 for load and latency."""
 
 
 Handler: TypeAlias = "Callable[[Exchange], Awaitable[Reply]]"
@@ -301,16 +301,16 @@ class Services(HashableValue):
     task: str = ""
     """In a request of a batch job, :meth:`change_id` begins with this text, which names the task."""
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set when the process begins to wait for its last requests. End endless replies then. Since API 2.5."""
+    """Set when the process begins to wait for its last requests. End endless replies then."""
     disabled_features: frozenset[str] = frozenset()
-    """The built-in features that are disabled, also by an old name, or not installed. Since API 2.5."""
+    """The built-in features that are disabled, also by an old name, or not installed."""
     dialect: Dialect | None = None
-    """``None`` in a store with AWS's rules. A cluster can get a dialect while it runs. Since API 2.6."""
+    """``None`` in a store with AWS's rules. A cluster can get a dialect while it runs."""
     is_trial: bool = False
-    """Whether ``restore --trial`` has created the store. Then change nothing outside of it. Since API 2.7."""
+    """Whether ``restore --trial`` has created the store. Then change nothing outside of it."""
 
     def stamp(self) -> Stamp:
-        """A new id and the present time for a command: ``Barrier(**services.stamp())``. Since API 2.5."""
+        """A new id and the present time for a command: ``Barrier(**services.stamp())``."""
         return {"id": self.new_id(), "at": self.clock()}
 
     def change_id(self) -> str:
@@ -493,4 +493,4 @@ class Operation(HashableValue):
     """The body is a query on the bytes of the object. Before it calls the handler, the server reads the body
     into ``Exchange.document``, authorizes the request again and sets ``Exchange.customer_key``."""
     any_region: bool = False
-    """Signatures may name any region, even if ``server.region`` is set. Since API 2.5."""
+    """Signatures may name any region, even if ``server.region`` is set."""

@@ -1,4 +1,4 @@
-"""Sources for ``bleepstore import``: directories in the format of another program. Since API 2.5.
+"""Sources for ``bleepstore import``: directories in the format of another program.
 
 A plugin returns an :class:`ImportSpec` from the hook ``bleepstore_import_sources``. Its source only reads.
 The command verifies the ETags, keeps the ids, order and dates of versions, skips the versions that the store
@@ -41,8 +41,7 @@ class SourceVersion:
     the version becomes visible. It is empty if the source has none."""
     is_editable: bool = False
     """Whether other programs could change the bytes without the ETag. If it does not match them, that is
-    reported, and they are imported with their MD5. The ETag of an upload without ``parts`` is kept. Since
-    API 2.6."""
+    reported, and they are imported with their MD5. The ETag of an upload without ``parts`` is kept."""
     parts: Sequence[int] = ()
     """The sizes of the parts, if it was a multipart upload."""
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -84,11 +83,11 @@ class SourceBucket:
     problem: str = ""
     """Why settings are missing, with the remedy. The objects are imported."""
     omitted: Mapping[str, str] = field(default_factory=dict)
-    """The settings that it has and that no request can set, each with the remedy. Since API 2.6."""
+    """The settings that it has and that no request can set, each with the remedy."""
 
 
 class Translation(NamedTuple):
-    """A setting of a bucket in the form that the store accepts. Since API 2.6."""
+    """A setting of a bucket in the form that the store accepts."""
 
     document: bytes | None
     """``None``: nothing is set."""
@@ -97,7 +96,7 @@ class Translation(NamedTuple):
 
 
 class SourceDialect:
-    """The rules of the server from which a source comes, if they are not those of AWS. Since API 2.6."""
+    """The rules of the server from which a source comes, if they are not those of AWS."""
 
     name: str = ""
     """The value of ``server.dialect`` for these rules."""
@@ -115,7 +114,7 @@ class SourceDialect:
 
 
 class IdentityResult(NamedTuple):
-    """What became of a user, a group, a policy or an access key. Since API 2.6."""
+    """What became of a user, a group, a policy or an access key."""
 
     kind: str
     """The summary counts each kind, such as ``identities imported`` or ``disabled``."""
@@ -133,9 +132,9 @@ class ImportSource(ABC):
     omitted: Mapping[str, str] = {}
     """What the directory may have and no import copies, such as unfinished uploads, each with the remedy."""
     dialect: SourceDialect | None = None
-    """If the import creates the store, the store gets this dialect. Since API 2.6."""
+    """If the import creates the store, the store gets this dialect."""
     has_identities: bool = False
-    """Whether :meth:`import_identities` has something to import. Since API 2.6."""
+    """Whether :meth:`import_identities` has something to import."""
 
     @abstractmethod
     def buckets(self) -> Iterable[SourceBucket]:
@@ -163,7 +162,7 @@ class ImportSource(ABC):
         *,
         dry_run: bool,
     ) -> None:
-        """Add users, groups and policies to the store, and change no existing ones. Since API 2.6.
+        """Add users, groups and policies to the store, and change no existing ones.
 
         It is called in the event loop after the import of all buckets, and must not block.
         ``services``: ``None`` for a dry run without a store.
@@ -180,4 +179,4 @@ class ImportSpec:
     """Returns the source for a directory, or ``None`` if it has another format. Raises :class:`Unreadable` or
     OSError if it has this format and cannot be read: the exit code is then 1."""
     server_dialect: SourceDialect | None = None
-    """The dialect for imports with ``s3://`` from the program that writes this format. Since API 2.6."""
+    """The dialect for imports with ``s3://`` from the program that writes this format."""

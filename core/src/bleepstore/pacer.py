@@ -1,4 +1,4 @@
-"""Makes background work give way to clients. See ``specs/access/shares.md``. Since API 2.5."""
+"""Makes background work give way to clients. See ``specs/access/shares.md``."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ Severity: TypeAlias = Literal["warning", "critical"]
 acts, or background work is not done."""
 FileState: TypeAlias = Literal["counting", "fetching", "complete", "incomplete"]
 """Whether a node has the files that it should have. ``incomplete``: copies are missing, and waiting does not
-help. Since API 2.6."""
+help."""
 
 MAX_RECORDS = 100
 """Maximum number of recorded problems of one kind. All further ones share the subject :data:`MORE`."""
@@ -73,7 +73,7 @@ class Problem(HashableValue):
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class BackupRun(HashableValue):
-    """One run of ``bleepstore backup``. Times are milliseconds since 1970. Since API 2.6."""
+    """One run of ``bleepstore backup``. Times are milliseconds since 1970."""
 
     place: str
     """The URL of the target, or the absolute path of the folder without symbolic links."""
@@ -109,14 +109,14 @@ class BackupRun(HashableValue):
     findings: str = ""
     """What that check has found, as a sentence."""
     check_summary: str = ""
-    """What that check has compared and read. Since API 2.7."""
+    """What that check has compared and read."""
     resent: str = ""
-    """Sentences about the files that had to be sent again in the last days. Since API 2.7."""
+    """Sentences about the files that had to be sent again in the last days."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class BackupSchedule(HashableValue):
-    """The backups that a server is configured to make. Times are milliseconds. Since API 2.6."""
+    """The backups that a server is configured to make. Times are milliseconds."""
 
     place: str
     """The URL of the target."""
@@ -132,9 +132,9 @@ class BackupSchedule(HashableValue):
     sent_bytes: int = 0
     """The bytes that the run in progress has sent."""
     at: str = ""
-    """The time of day of the runs in the server's time zone, if it is set. Since API 2.7."""
+    """The time of day of the runs in the server's time zone, if it is set."""
     next_run: int = 0
-    """When the next run is due; 0 during a run, and if another node has the task. Since API 2.7."""
+    """When the next run is due; 0 during a run, and if another node has the task."""
 
     def pause_after(self, run: BackupRun | None) -> int:
         """The pause is ``every``, or 20 times the run's time to copy and hash the database if longer."""
@@ -158,14 +158,14 @@ class NodeStatus(HashableValue):
     storage_bytes: int | None = None
     """The capacity for objects: the size of their disks together. A missing disk does not count.
 
-    ``None`` in a gateway, and on a node of an earlier release. Since API 2.5.
+    ``None`` in a gateway, and on a node of an earlier release.
     """
     storage_free_bytes: int | None = None
-    """The free space on the disks for objects. Since API 2.5."""
+    """The free space on the disks for objects."""
     disks: Sequence[DiskStatus] = ()
-    """The result of ``StorageBackend.disks``: empty with one disk. Since API 2.5."""
+    """The result of ``StorageBackend.disks``: empty with one disk."""
     backups: Sequence[BackupRun] = ()
-    """The recorded runs of ``bleepstore backup`` on this node, oldest first. Since API 2.6."""
+    """The recorded runs of ``bleepstore backup`` on this node, oldest first."""
     weight: int | None = None
     """This and the following values are set by :meth:`OtherNodes.with_shares`."""
     zone: str = ""
@@ -174,17 +174,17 @@ class NodeStatus(HashableValue):
     suggested_weight: int | None = None
     """Set if the cluster could store much more with other weights."""
     alerts: Sequence[str] = ()
-    """The URLs of the section ``alerts`` that the node has: ``url``, ``heartbeat_url``. Since API 2.6."""
+    """The URLs of the section ``alerts`` that the node has: ``url``, ``heartbeat_url``."""
     backup_schedule: BackupSchedule | None = None
-    """The node's schedule of backups. Since API 2.6."""
+    """The node's schedule of backups."""
     last_alert: int = 0
-    """When the node last sent an alert or a test. 0: not since its start. Since API 2.7."""
+    """When the node last sent an alert or a test. 0: not since its start."""
     alert_failure: str = ""
-    """Why that message did not arrive. Since API 2.7."""
+    """Why that message did not arrive."""
     checksum_progress: float | None = None
-    """The part of its rows of metadata that have checksums, 0 to 1, if it is known. Since API 2.7."""
+    """The part of its rows of metadata that have checksums, 0 to 1, if it is known."""
     machine: str = ""
-    """A text that is equal on the nodes that share a machine. Empty if it is unknown. Since API 2.9."""
+    """A text that is equal on the nodes that share a machine. Empty if it is unknown."""
 
     def to_json(self) -> dict[str, Any]:
         """The status as a JSON object for other processes and nodes."""
@@ -221,7 +221,7 @@ class OtherNodes(ABC):
         return nodes
 
     async def own_files(self) -> FileState:
-        """Whether this node has received its files from the others, within 3 seconds. Since API 2.6."""
+        """Whether this node has received its files from the others, within 3 seconds."""
         return "complete"
 
 
@@ -236,7 +236,7 @@ class Problems:
     own_status: Callable[[], Awaitable[NodeStatus]] | None = None
     """Runs the checks of this node now. The server sets it; call it in the process with the writer role."""
     backup_schedule: BackupSchedule | None = None
-    """The plugin that makes backups sets it, in the process with the writer role. Since API 2.6."""
+    """The plugin that makes backups sets it, in the process with the writer role."""
 
     def __init__(self, directory: Path | None = None) -> None:
         """Keep the records next to the database in ``directory``, or only in memory if it is ``None``."""

@@ -16,7 +16,7 @@ def without_customer_keys(text: str) -> str:
 
 
 def without_secrets(text: str) -> str:
-    """Replace session tokens and the keys that :func:`without_customer_keys` replaces. Since API 2.5."""
+    """Replace session tokens and the keys that :func:`without_customer_keys` replaces."""
     return _TOKEN.sub(r"\1REDACTED", without_customer_keys(text))
 
 

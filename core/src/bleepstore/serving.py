@@ -1,4 +1,4 @@
-"""Runs the server from a command, as ``bleepstore serve`` does. Since API 2.5.
+"""Runs the server from a command, as ``bleepstore serve`` does.
 
 A command with a command line of its own defines a :class:`Launcher` and calls :func:`run_server`. The server
 then has everything that ``serve`` has: workers, the console, TLS, and the report of changes at SIGHUP.
@@ -16,7 +16,7 @@ __all__ = ["Launcher", "Sources", "VariableFiles", "run_server", "running_server
 
 
 def running_server() -> tuple[str, str, Secret] | None:
-    """URL, access key and secret key of the server whose launcher has ``writes_run_file``. Since API 2.6.
+    """URL, access key and secret key of the server whose launcher has ``writes_run_file``.
 
     ``None`` if no such server runs, or if it belongs to another user.
     """

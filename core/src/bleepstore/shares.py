@@ -57,7 +57,7 @@ class Slots:
         """Create ``count`` slots.
 
         ``spare``: further slots, for accounts that hold none. ``user_spare``: further slots, for users that
-        hold none while their account does. Since API 2.6.
+        hold none while their account does.
         """
         self._rota = HolderRota[asyncio.Future[None]](count, spare, user_spare)
 

@@ -2,7 +2,7 @@
 
 The hook ``bleepstore_signed_apis`` adds them. The server authenticates their requests and shows them to the
 reply observers. It does not authorize them: a handler acts through :class:`Iam` and :func:`admin_call`, which
-decide for the sender of the request, with its address, its session and the policy of its key. Since API 2.5.
+decide for the sender of the request, with its address, its session and the policy of its key.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class Iam:
 
     def with_statement(self, statement: Json) -> Iam:
         """A view of the same changes, in which the policies of the user, its key and its session also have
-        this statement. Denies and the permissions boundary still apply. Since API 2.6.
+        this statement. Denies and the permissions boundary still apply.
         """
         view = copy(self)
         view._extra = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
@@ -95,7 +95,7 @@ class Iam:
     async def decision(self, action: str) -> Decision:
         """What the sender's policies say about an action of the plugin, on the resource ``*``.
 
-        Accounts are allowed every action. Since API 2.6.
+        Accounts are allowed every action.
         """
         return await self._transaction.decision(action)
 

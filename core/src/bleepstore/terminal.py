@@ -31,7 +31,7 @@ PROGRESS_INTERVAL = 0.5
 NO_STORE = (
     "there is no store: specify the data directory as the first argument, or its configuration with --config"
 )
-"""The error of a command that finds no database, after its path. Since API 2.5."""
+"""The error of a command that finds no database, after its path."""
 
 
 class CommandFailed(Exception):
@@ -76,12 +76,12 @@ def print_json_list(name: str, items: Iterable[Any]) -> None:
 
 
 def add_json_option(parser: ArgumentParser) -> None:
-    """Add ``--json``. With it, a command must write only JSON to standard output. Since API 2.5."""
+    """Add ``--json``. With it, a command must write only JSON to standard output."""
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
 def print_outcome(facts: Mapping[str, Any], *lines: str, as_json: bool) -> None:
-    """Write the lines, or one JSON object with the facts and the lines as ``messages``. Since API 2.5."""
+    """Write the lines, or one JSON object with the facts and the lines as ``messages``."""
     if as_json:
         print_json({**facts, "messages": lines}, indent=2)
     else:
@@ -107,14 +107,14 @@ def print_error(text: str) -> None:
 
 
 def can_ask() -> bool:
-    """Whether standard input is a terminal. Since API 2.5."""
+    """Whether standard input is a terminal."""
     from bleepstore.interprocess.system import is_terminal
 
     return sys.stdin is not None and is_terminal(sys.stdin)
 
 
 def confirm(question: str, refusal: str) -> bool:
-    """Ask on standard error, and return whether the user agrees. Since API 2.5.
+    """Ask on standard error, and return whether the user agrees.
 
     Without a terminal it reads nothing, and raises CommandFailed with ``refusal``. That text must name the
     option with which a script agrees, usually ``--yes``.
@@ -133,7 +133,7 @@ def _write(stream: TextIO, text: str) -> None:
 
 
 def counted(number: int, noun: str) -> str:
-    """Format a number with its noun: ``1 object``, ``2,000 objects``. Since API 2.5."""
+    """Format a number with its noun: ``1 object``, ``2,000 objects``."""
     return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
@@ -147,7 +147,7 @@ def format_bytes(count: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
-    """Format seconds in the two largest units, omitting a zero: ``3 d 4 h``, ``1 d``. Since API 2.5."""
+    """Format seconds in the two largest units, omitting a zero: ``3 d 4 h``, ``1 d``."""
     for (unit, name), (following, smaller) in pairwise(((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))):
         if seconds >= unit:
             rest = int(seconds % unit // following)
@@ -156,7 +156,7 @@ def format_duration(seconds: float) -> str:
 
 
 def format_time(moment: datetime | str | int, *, milliseconds: bool = False) -> str:
-    """A time in the local zone: ``2026-01-31 10:05:00 UTC+01:00``. Options accept it. Since API 2.7.
+    """A time in the local zone: ``2026-01-31 10:05:00 UTC+01:00``. Options accept it.
 
     A text is in ISO 8601, as replies have it. A number is the milliseconds since 1970.
     """
@@ -172,7 +172,7 @@ def format_time(moment: datetime | str | int, *, milliseconds: bool = False) -> 
 
 
 def format_bar(part: float, whole: float) -> str:
-    """A progress bar with its percentage: ``[#####...............]  25%``. Since API 2.5."""
+    """A progress bar with its percentage: ``[#####...............]  25%``."""
     percent = int(100 * min(part, whole) // whole) if whole else 100 * bool(part)
     return f"[{'#' * (percent // 5):.<20}] {percent:3}%"
 
@@ -188,7 +188,7 @@ class Line:
     """A progress line on standard error. It is shown only on a terminal."""
 
     def __init__(self, *, as_json: bool = False) -> None:
-        """Choose the stream: with ``as_json``, :meth:`say` writes to standard error. Since API 2.5."""
+        """Choose the stream: with ``as_json``, :meth:`say` writes to standard error."""
         self._as_json = as_json
         self.shown = sys.stderr.isatty()
         """Whether standard error is a terminal."""

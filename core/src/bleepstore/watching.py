@@ -1,4 +1,4 @@
-"""Lets an operation send the events of its bucket to a client while the client is connected. Since API 2.5.
+"""Lets an operation send the events of its bucket to a client while the client is connected.
 
 No target or sink is configured. The handler calls :func:`watch_bucket`, and returns a ``Reply`` with
 ``endless=True`` whose body reads the watch and closes it.

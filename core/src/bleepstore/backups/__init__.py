@@ -1,1 +1,1 @@
-"""The work that the backup commands of storage backends need from the core. Since API 2.5."""
+"""The work that the backup commands of storage backends need from the core."""

@@ -71,7 +71,7 @@ class ChildCommands:
         """Start the command of a module, and kill it at the end of the block. Raises OSError.
 
         ``own_tmpdir``: its temporary files are in a new folder, which is removed even if the command or the
-        server is killed. Since API 2.7.
+        server is killed.
         """
         with contextlib.ExitStack() as stack:
             environ = self._environ

@@ -1,4 +1,4 @@
-"""What backup and restore do for a store that serves a folder. Since API 2.6.
+"""What backup and restore do for a store that serves a folder.
 
 Its backup has the metadata, and the record by which the backend recognizes folders that are not mounted.
 Without that record, the first scan after a restore would take them for empty.

@@ -30,7 +30,7 @@ def _recorded_blobs(directory: Path) -> set[str]:
 
 
 class RecordedDamage(NamedTuple):
-    """The problems of the kind ``damaged-object`` at one moment. Since API 2.5."""
+    """The problems of the kind ``damaged-object`` at one moment."""
 
     services: Services
     problems: Sequence[Problem]

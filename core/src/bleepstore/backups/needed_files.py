@@ -15,7 +15,7 @@ from bleepstore.settings import Settings
 
 KEY_FILE = "auth.key_file"
 KEY_FILE_INSIDE = INSIDE
-"""Name of a key file in the data directory, which every command finds without a setting. Since API 2.5."""
+"""Name of a key file in the data directory, which every command finds without a setting."""
 
 
 def needed_files(
@@ -37,7 +37,7 @@ def needed_files(
 
 
 def has_keys_of_users(key_file: Path, database: Path) -> bool:
-    """Whether a file has all keys that the users of a database need. Raises sqlite3.Error. Since API 2.6."""
+    """Whether a file has all keys that the users of a database need. Raises sqlite3.Error."""
     return built_in_engine().source_keys(database) <= KeyFile(key_file).names()
 
 

@@ -1,4 +1,4 @@
-"""Records the runs of a backup command next to the store, for ``bleepstore status``. Since API 2.6.
+"""Records the runs of a backup command next to the store, for ``bleepstore status``.
 
 Each run has its own file, so runs at the same time need no common lock. See ``specs/server/problems.md``.
 """
@@ -85,7 +85,7 @@ def record_check(
 ) -> None:
     """Add the result of a check to the last backup at a place. Earlier findings stay. Raises OSError.
 
-    ``summary``: what was checked. ``ends_resent``: clear ``BackupRun.resent``. Both since API 2.7.
+    ``summary``: what was checked. ``ends_resent``: clear ``BackupRun.resent``.
     """
     runs = [(path, run) for path, run in read_runs(directory).items() if run.place == place and run.number]
     for path, run in runs[-1:]:

@@ -74,10 +74,10 @@ class Sources(HashableValue):
     environ: Mapping[str, str] | None = field(default=None, repr=False)
     """The variables to read instead of those of the process."""
     files: VariableFiles | None = field(default=None, repr=False)
-    """The reader of the files from which the command took values. Its warnings are logged. Since API 2.6."""
+    """The reader of the files from which the command took values. Its warnings are logged."""
     searched: Sequence[Path] = ()
     """Files that the command would read if they existed. The start is refused if clients of a served folder
-    could create one. Since API 2.7."""
+    could create one."""
 
 
 class Launcher(ABC):

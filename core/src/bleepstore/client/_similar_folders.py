@@ -25,7 +25,7 @@ MAX_SIMILAR = 3
 
 @dataclass(slots=True, kw_only=True)
 class MissingFolder:
-    """A prefix that no object has. Since API 2.7."""
+    """A prefix that no object has."""
 
     prefix: str
     similar: tuple[str, ...] = ()
@@ -56,7 +56,7 @@ def _spelled(text: str) -> str:
 
 
 async def missing_folder(client: Client, bucket: str, prefix: str) -> MissingFolder | None:
-    """Look for folders with a similar name if no object has this prefix. Since API 2.7.
+    """Look for folders with a similar name if no object has this prefix.
 
     The prefix ends with a slash. Returns ``None`` if the folder exists. It makes a limited number of
     listings, and raises no ClientError. If the first one fails, for example because the caller may not list,

@@ -86,9 +86,9 @@ class HttpTransport(Transport):
         self.root = quote(parts.path.rstrip("/"), safe="/-._~%")
         self._address = parts.hostname, port
         self.tls = (tls or tls_context(None)) if parts.scheme == "https" else None
-        """The context of new connections. Since API 2.5."""
+        """The context of new connections."""
         self.timeout = timeout
-        """Seconds that replace CONNECT_TIMEOUT and TIMEOUT for further requests. Since API 2.5."""
+        """Seconds that replace CONNECT_TIMEOUT and TIMEOUT for further requests."""
         try:
             self._proxy = proxy_for(proxy, endpoint)
         except ValueError as error:
@@ -121,7 +121,7 @@ class HttpTransport(Transport):
         return await self._exchange(await self._connect(), request)
 
     async def check(self) -> None:
-        """Connect and disconnect. Raises ClientError UNREACHABLE. Since API 2.5."""
+        """Connect and disconnect. Raises ClientError UNREACHABLE."""
         (await self._connect()).abort()
 
     async def aclose(self) -> None:

@@ -1,4 +1,4 @@
-"""Builds the request for a batch job: its operation and its objects. Since API 2.5.
+"""Builds the request for a batch job: its operation and its objects.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_CreateJob.html
 """

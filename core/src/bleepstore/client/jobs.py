@@ -1,4 +1,4 @@
-"""Calls the operations of S3 Control for batch jobs, as specs/features/jobs.md describes them. Since API 2.5.
+"""Calls the operations of S3 Control for batch jobs, as specs/features/jobs.md describes them.
 
 Documents have the elements of AWS as attributes: ``JobId`` is ``job_id``.
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_control_JobDescriptor.html

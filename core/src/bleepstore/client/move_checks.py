@@ -1,4 +1,4 @@
-"""Asks BleepStore what a move or a copy of many objects would cause, before the first one. Since API 2.6.
+"""Asks BleepStore what a move or a copy of many objects would cause, before the first one.
 
 If the server lacks the calls or refuses them, the checks find nothing, and each object is decided alone.
 """
@@ -139,7 +139,7 @@ async def check_rights(
 
 @dataclass(slots=True, kw_only=True)
 class FileCheck:
-    """The result of :func:`check_files`. Since API 2.7."""
+    """The result of :func:`check_files`."""
 
     serves_folder: bool = False
     """Whether the objects are the files of an ordinary folder. Only then are the other fields set."""
@@ -155,7 +155,7 @@ async def check_files(
     destination: str = "",
     pages: AsyncIterable[Iterable[tuple[str, str]]] | None = None,
 ) -> FileCheck:
-    """What a move from ``bucket`` to ``destination`` does to the files of a served folder. Since API 2.7.
+    """What a move from ``bucket`` to ``destination`` does to the files of a served folder.
 
     ``pages``: old and new keys. They are read only if the server serves a folder. Raises ClientError.
     """
@@ -187,7 +187,7 @@ async def check_files(
 
 
 async def remove_empty_folders(client: Client, bucket: str, old: str, destination: str, new: str) -> str:
-    """Finish the move of the prefix ``old`` in a served folder: its empty folders follow. Since API 2.7.
+    """Finish the move of the prefix ``old`` in a served folder: its empty folders follow.
 
     Returns a sentence if the folder stays. It raises no ClientError, because the objects are moved.
     """

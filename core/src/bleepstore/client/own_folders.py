@@ -1,4 +1,4 @@
-"""The buckets and folders that the policies of a caller name: the reply of ListOwnFolders. Since API 2.5."""
+"""The buckets and folders that the policies of a caller name: the reply of ListOwnFolders."""
 
 from __future__ import annotations
 

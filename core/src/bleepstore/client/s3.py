@@ -80,7 +80,7 @@ class Part:
     """The ETag without quotes."""
     size: int = 0
     crc64nvme: str = ""
-    """The checksum in Base64. :meth:`~S3Calls.list_parts` sets it if the upload uses it. Since API 2.6."""
+    """The checksum in Base64. :meth:`~S3Calls.list_parts` sets it if the upload uses it."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -165,7 +165,7 @@ class S3Calls(ABC):
         """A page of objects, in the order of their keys.
 
         ``delimiter``: list keys that have it after the prefix as folders. ``after``: a key or a folder; the
-        page begins after it. ``headers``: since API 2.6.
+        page begins after it.
         """
         # The first version of ListObjects, because its marker is a name, which people can read in a URL.
         query = {
@@ -197,7 +197,7 @@ class S3Calls(ABC):
     ) -> Page:
         """A page of versions and delete markers. Those of a key are in a row, the latest one first.
 
-        ``after``: :attr:`Page.following` of the previous page. ``headers``: since API 2.6.
+        ``after``: :attr:`Page.following` of the previous page.
         """
         version, _, key = after.partition("/")
         query = {
@@ -303,7 +303,7 @@ class S3Calls(ABC):
     ) -> list[FailedDeletion]:
         """Delete any number of objects: keys, or pairs of key and version id. Returns those that remain.
 
-        If the server refuses a request, some objects may be deleted already. ``headers``: since API 2.6.
+        If the server refuses a request, some objects may be deleted already.
         """
         failed: list[FailedDeletion] = []
         batch: list[tuple[str, str | None]] = []

@@ -54,7 +54,7 @@ class Client(S3Calls):
         """Create a client that signs its requests with these keys.
 
         ``user_agent``: the header User-Agent of all requests, for logs of the server. ``session_token``: the
-        token of temporary keys. Since API 2.5.
+        token of temporary keys.
         """
         self._session_token = session_token
         self.transport = transport
@@ -100,7 +100,7 @@ class Client(S3Calls):
         return document
 
     async def own_folders(self, bucket: str | None = None, prefix: str | None = None) -> OwnFolders:
-        """The buckets and folders that the policies of this key name. It needs no right. Since API 2.5.
+        """The buckets and folders that the policies of this key name. It needs no right.
 
         ``bucket``: only the folders in this bucket. ``prefix``: a folder in it, for ``parents``.
         """

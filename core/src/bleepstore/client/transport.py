@@ -28,7 +28,7 @@ class ClientError(Exception):
         HEAD, it is the phrase of the status: ``NotFound``."""
         self.message = message
         self.content = content
-        """The body of the server's reply, if it was an error. Since API 2.5."""
+        """The body of the server's reply, if it was an error."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -43,7 +43,7 @@ class Request:
     the request can have a body."""
     body: bytes | AsyncIterable[bytes] = b""
     is_idempotent: bool = False
-    """Whether the request may be sent twice although it is a POST. Since API 2.5."""
+    """Whether the request may be sent twice although it is a POST."""
 
 
 class Reply:
@@ -66,7 +66,7 @@ class Reply:
     ) -> None:
         self.status = status
         self.reason = reason
-        """The phrase after the status, if there is one. Since API 2.5."""
+        """The phrase after the status, if there is one."""
         self.headers = headers
         """Names are lower-case."""
         self._pieces = pieces

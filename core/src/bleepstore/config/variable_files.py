@@ -31,7 +31,7 @@ _ASSIGNMENT = re.compile(r"(?:export\s+)?(\w+)\s*=\s*(.*)")
 
 
 class VariableFiles:
-    """Reads files that variables name, and collects warnings about them. Since API 2.6.
+    """Reads files that variables name, and collects warnings about them.
 
     A file is UTF-8, or UTF-16 with a byte order mark, and has at most 1 MiB. A missing file counts as empty.
     """

@@ -252,7 +252,7 @@ _cached_names = lru_cache(maxsize=16)(Names)
 
 
 def matching_names(patterns: Iterable[str], names: frozenset[str]) -> set[str]:
-    """The names that match one of the patterns of a policy, which can have ``*`` and ``?``. Since API 2.6.
+    """The names that match one of the patterns of a policy, which can have ``*`` and ``?``.
 
     A client may choose the patterns: the time is linear in their length. The names must be few and short.
     """

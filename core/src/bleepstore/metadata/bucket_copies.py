@@ -185,7 +185,7 @@ class CopyReads(ABC):
         """The buckets that other listings omit, by name."""
 
     async def check_quota(self, command: BeginCopy) -> None:
-        """Check that the quota allows the command now. Raises Refused QUOTA_EXCEEDED. Since API 2.7.
+        """Check that the quota allows the command now. Raises Refused QUOTA_EXCEEDED.
 
         An engine whose writes wait while BeginCopy counts the objects should count them here first.
         """

@@ -99,7 +99,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     renames: bool = False
     """Whether it applies ``rename_commands.RenameObject``. Otherwise renames are refused with 501."""
     has_lease: bool = True
-    """Whether this node has all acknowledged writes. If not, writes call :meth:`current`. Since API 2.7."""
+    """Whether this node has all acknowledged writes. If not, writes call :meth:`current`."""
 
     @abstractmethod
     async def start(self) -> None:
@@ -177,7 +177,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
 
     @property
     def rehearsal_reads(self) -> RehearsalReads | None:
-        """The reads for a store for tests. Without them, ``--for-tests`` is refused. Since API 2.5."""
+        """The reads for a store for tests. Without them, ``--for-tests`` is refused."""
         return None
 
     @property
@@ -269,7 +269,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
     async def search_words(
         self, bucket: int, search: Search, words: str, *, after: str = "", seconds: float = 0.25
     ) -> FoundObjects:
-        """Find the objects of :meth:`search` whose keys also have all ``words``. Since API 2.5.
+        """Find the objects of :meth:`search` whose keys also have all ``words``.
 
         Case and accents are ignored, and ``*`` is a wildcard: see "Search for objects" in the specification
         of the admin API. This default implementation reads listings.
@@ -329,7 +329,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return None
 
     async def part_segments(self, segments: int, number: int) -> tuple[PartRecord, Sequence[Segment]] | None:
-        """A part of an unfinished upload and its bytes, from one state of the upload. Since API 2.7.
+        """A part of an unfinished upload and its bytes, from one state of the upload.
 
         Without this method, GetPart of an unfinished upload is refused with 501.
         """
@@ -366,7 +366,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         """The blobs of an unfinished upload's parts, by number. Parts with several spans are left out."""
 
     async def upstream_states(self, bucket: BucketRecord, *, after: str, limit: int) -> Sequence[_State]:
-        """Key, size, token and seq of the next objects. An empty page is the end. Since API 2.6."""
+        """Key, size, token and seq of the next objects. An empty page is the end."""
         page = await self.list_objects(bucket.id, prefix="", delimiter="", after=after, limit=limit)
         entries = [entry for entry in page.entries if not isinstance(entry, str)]
         rows = [(entry, (await self.object(bucket.name, entry.key))[1]) for entry in entries]
@@ -438,14 +438,14 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return None
 
     async def recorded_dialect(self) -> str | None:
-        """The name that ``SetDialect`` has recorded; ``""`` if there is none. Since API 2.6.
+        """The name that ``SetDialect`` has recorded; ``""`` if there is none.
 
         ``None``: this engine cannot store it, and never gets ``SetDialect``.
         """
         return None
 
     async def last_restore(self) -> int:
-        """The time of the last restore, in milliseconds, or 0. Older sessions end. Since API 2.6."""
+        """The time of the last restore, in milliseconds, or 0. Older sessions end."""
         return 0
 
     # users, groups and policies

@@ -121,7 +121,7 @@ class BucketRecord(HashableValue):
 
     @property
     def default_storage_class(self) -> str:
-        """The storage class of new objects whose writer names none. Since API 2.7."""
+        """The storage class of new objects whose writer names none."""
         return "INTELLIGENT_TIERING" if TIERING_BY_DEFAULT in self.documents else "STANDARD"
 
 

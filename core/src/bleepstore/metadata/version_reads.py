@@ -24,7 +24,7 @@ class VersionReads:
 
     @property
     def copy_reads(self) -> CopyReads | None:
-        """The reads of snapshots and forks. Without them, both are refused with 501. Since API 2.6."""
+        """The reads of snapshots and forks. Without them, both are refused with 501."""
         return None
 
     async def lock(self, version: ObjectRecord) -> Lock | None:

@@ -37,7 +37,7 @@ class IncomingBody(ABC):
         """Return the pieces, each with a function that hashes it; ``None`` if the body must be iterated.
 
         Call each function once, in any thread, after the one before it has returned. They raise the errors
-        about digests that iterating would have raised. Since API 2.5.
+        about digests that iterating would have raised.
         """
         return None
 

@@ -415,7 +415,7 @@ class ObjectStore(ABC):
     async def open_part(
         self, upload: UploadRecord, part: PartRecord, segments: Sequence[Segment], start: int, length: int
     ) -> bytes | BodyStream:
-        """Open a result of ``MetadataEngine.part_segments`` like :meth:`open`, without SSE-C. Since API 2.7.
+        """Open a result of ``MetadataEngine.part_segments`` like :meth:`open`, without SSE-C.
 
         Raises NotImplementedError if the storage backend cannot read the parts of an unfinished upload.
         """

@@ -59,7 +59,7 @@ class ByteSize(int):
         """Read a size such as ``4096``, ``500 MB`` or ``1.5GiB``. Raises ValueError.
 
         KB to PB are powers of 1000, and KiB to PiB powers of 1024, in upper or lower case. Commas may
-        separate thousands. ``50G`` is refused, because programs disagree about it. Since API 2.5.
+        separate thousands. ``50G`` is refused, because programs disagree about it.
         """
         number = r"([0-9]{1,19}|[1-9][0-9]{0,2}(?:,[0-9]{3}){1,5})(?:\.([0-9]{1,9}))?"
         match = re.fullmatch(number + r"\s*(?:([kmgtp])(b|ib?)|b|bytes?)?", text.strip().lower())
@@ -77,7 +77,7 @@ class Duration(int):
 
     @classmethod
     def parse(cls, text: str) -> Duration:
-        """Read a duration such as ``5m``, ``5 min`` or ``1d``. Raises ValueError. Since API 2.5."""
+        """Read a duration such as ``5m``, ``5 min`` or ``1d``. Raises ValueError."""
         match = re.fullmatch(r"([0-9]{1,12})\s*(ms|s|m|min|h|d)", text.strip())
         if match is None:
             raise ValueError("expected a duration with a unit, such as 10s, 5m or 1d")

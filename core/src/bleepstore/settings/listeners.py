@@ -125,7 +125,7 @@ class ServerSettings(HashableValue):
     url: str = field(default="", compare=False, metadata={"internal": True})
     """URL of the running S3 API on this machine. ``bleepstore serve`` sets it."""
     configuration_file: str = field(default="", compare=False, metadata={"internal": True})
-    """Absolute path of the file from which the settings were read; empty without one. Since API 2.6."""
+    """Absolute path of the file from which the settings were read; empty without one."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

@@ -329,7 +329,7 @@ class BucketSettings(HashableValue):
         None, "How long to keep deleted and replaced objects, in days, such as 30d. Enables versioning."
     )
     initial_policy: str | None = field(default=None, metadata={"internal": True})
-    """A valid bucket policy as JSON, which the bucket gets only if this start creates it. Since API 2.6."""
+    """A valid bucket policy as JSON, which the bucket gets only if this start creates it."""
 
     def __post_init__(self) -> None:
         """Check the values. Raises ValueError."""
@@ -465,7 +465,7 @@ class Settings(HashableValue):
     """Secrets that the file took from variables, also for settings whose type is not :class:`Secret`."""
 
     def shown(self, value: Any) -> Any:
-        """The result of :func:`plain`, with ``***`` for each text in ``expanded_secrets``. Since API 2.5."""
+        """The result of :func:`plain`, with ``***`` for each text in ``expanded_secrets``."""
         value = plain(value)
         if isinstance(value, list):
             return [self.shown(item) for item in value]

@@ -110,14 +110,14 @@ class Unavailable(StorageFault):
 
 
 class DiskUnavailable(Unavailable):
-    """One of several disks is missing, or cannot do this work. Since API 2.5.
+    """One of several disks is missing, or cannot do this work.
 
     It affects many blobs, so its text names only the disk, and callers do not log it for each blob.
     """
 
 
 class NotMounted(DiskUnavailable):
-    """A folder that had objects looks as if it were not mounted. Nothing was changed. Since API 2.6.
+    """A folder that had objects looks as if it were not mounted. Nothing was changed.
 
     Its text names the folder and the sign that was found. The core keeps the metadata of the objects.
     """
@@ -132,7 +132,7 @@ class KeyTooLong(Unsupported):
 
 
 class ReadOnly(Unsupported):
-    """The backend is not allowed to change anything here, and has changed nothing. Since API 2.6."""
+    """The backend is not allowed to change anything here, and has changed nothing."""
 
 
 class EncryptionRefused(Unsupported):
@@ -241,7 +241,7 @@ class StagedBlob(ABC):
         """Write like :meth:`write`, in a backend that saves time if one thread hashes and writes a piece.
 
         Call ``verify`` in a thread, after that of the previous piece has returned. If it raises an error,
-        this or the next call must raise it, and nothing is published. Since API 2.5.
+        this or the next call must raise it, and nothing is published.
         """
         raise NotImplementedError
 
@@ -391,14 +391,14 @@ class StorageBackend(ABC):
     async def disks(self) -> Sequence[DiskStatus]:
         """The state of each disk, if the backend has several. A missing disk is not an error.
 
-        Raises StorageFault. Since API 2.5.
+        Raises StorageFault.
         """
         return ()
 
     def leave_free(self, file_system: int, size: int) -> None:
         """Leave ``size`` bytes free on a file system of :meth:`disks` while another disk has free space.
 
-        It applies to the files of this process. Since API 2.5.
+        It applies to the files of this process.
         """
         return
 

@@ -1,4 +1,4 @@
-"""Locks, syncs and atomic writes for the file systems of ``docs/start/installation.md``. Since API 2.6.
+"""Locks, syncs and atomic writes for the file systems of ``docs/start/installation.md``.
 
 The functions block, and raise OSError. Locks are those of flock(2), and end when their file is closed. Two
 rules make them work everywhere, and :func:`open_lock` follows both:
@@ -41,7 +41,7 @@ class _FileCalls(Protocol):
 
 
 file_calls: _FileCalls = _windows_files if _IS_WINDOWS else os
-"""``open``, ``pread``, ``pwrite``, ``rename`` and ``replace`` of ``os``, also on Windows. Since API 2.7.
+"""``open``, ``pread``, ``pwrite``, ``rename`` and ``replace`` of ``os``, also on Windows.
 
 On Unix this is ``os`` itself. On Windows too, a file is binary, it can be renamed and deleted while it is
 open, and a mode without permissions for others makes it private. But ``pread`` and ``pwrite`` change its
@@ -90,8 +90,8 @@ def open_lock(path: Path, *, create: bool = False) -> IO[bytes]:
 def lock(file: IO[bytes] | int, *, shared: bool = False, wait: bool = False, strict: bool = False) -> bool:
     """Lock a file. Returns ``False`` if another descriptor has it locked, unless ``wait`` is set.
 
-    A file system without locks grants all of them: see :func:`locks_exclude`. With ``strict`` (since API
-    2.7), its error is raised instead. On NFS, a descriptor that is open only for reading gets a shared lock
+    A file system without locks grants all of them: see :func:`locks_exclude`. With ``strict``, its
+    error is raised instead. On NFS, a descriptor that is open only for reading gets a shared lock
     instead of an exclusive one.
     """
     try:

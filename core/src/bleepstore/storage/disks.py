@@ -13,7 +13,7 @@ DiskState: TypeAlias = Literal["active", "draining", "drained"]
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class DiskStatus(HashableValue):
-    """One disk of a server or node, as it is now. Sizes are bytes. Since API 2.5."""
+    """One disk of a server or node, as it is now. Sizes are bytes."""
 
     path: str
     state: DiskState = "active"

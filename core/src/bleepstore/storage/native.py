@@ -200,7 +200,7 @@ class NativeBackend(StorageBackend, ABC):
         """Begin a copy of ``source[start:start+length]`` to a part. Raises Unsupported as ``stage_copy``."""
 
     async def open_part(self, blob: Blob, start: int, length: int) -> BlobReader:
-        """Open the blob of a part whose upload is not completed, like :meth:`open`. Since API 2.7.
+        """Open the blob of a part whose upload is not completed, like :meth:`open`.
 
         Without this method, GetPart of an unfinished upload is refused with 501.
         """
@@ -243,7 +243,7 @@ class NativeBackend(StorageBackend, ABC):
 
         Reads and listings must work after it, and :meth:`start` may follow. A backend with a
         :class:`~bleepstore.plugin.StorageUrl` must implement it. Raises StoreMismatch if another program has
-        written the bookkeeping. Since API 2.6.
+        written the bookkeeping.
         """
         raise Unsupported("the backend cannot be a backup target")
 
@@ -271,7 +271,7 @@ class NativeBackend(StorageBackend, ABC):
 
 
 class BatchReads(ABC):
-    """An optional second base class for a target of backups, which speeds up restores. Since API 2.8."""
+    """An optional second base class for a target of backups, which speeds up restores."""
 
     @abstractmethod
     async def read_batch(self, limits: Mapping[str, int]) -> Mapping[str, bytes]:
@@ -283,7 +283,7 @@ class BatchReads(ABC):
 
 
 class FolderTarget(ABC):
-    """An optional second base class for a backup target that writes batches or syncs folders. Since API 2.8.
+    """An optional second base class for a backup target that writes batches or syncs folders.
 
     A folder is a path below the target, such as ``blobs/7f``. The target itself is ``""``.
     """

@@ -18,7 +18,7 @@ class PieceMemory:
     """Memory for ``size`` bytes. Write to :meth:`free`, and add the number of bytes to ``filled``.
 
     This works because ``BytesIO`` keeps its content in a ``bytes`` object, which ``getbuffer`` makes writable
-    and ``getvalue`` returns. Since API 2.5.
+    and ``getvalue`` returns.
     """
 
     __slots__ = ("_content", "_view", "filled", "size")

@@ -7,7 +7,7 @@ The core asks more of such a backend than of a cloud, because questions cost not
 - A bucket is a place upstream, which the core creates and deletes with the bucket.
 
 If a place looks empty only because it is not mounted, each call for it raises
-:class:`~bleepstore.storage.NotMounted`. It never reports such objects as missing. Since API 2.6.
+:class:`~bleepstore.storage.NotMounted`. It never reports such objects as missing.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Skipped(NamedTuple):
 
 
 class FolderPart(NamedTuple):
-    """All that is directly in a folder, or in a range of its names. Since API 2.7."""
+    """All that is directly in a folder, or in a range of its names."""
 
     bucket: str
     prefix: str
@@ -59,7 +59,7 @@ class FolderPart(NamedTuple):
 
 
 class FolderWatch(ABC):
-    """Remembers the folders of all buckets, to find changed ones. It needs no cleanup. Since API 2.7."""
+    """Remembers the folders of all buckets, to find changed ones. It needs no cleanup."""
 
     processor_time = 0.0
     """Seconds that all calls have used so far. The core derives its pauses from them."""
@@ -88,17 +88,17 @@ class WatchedBackend(NativeBackend, ABC):
     """Whether each call that would change something raises :class:`~bleepstore.storage.ReadOnly`."""
     any_token: str | None = None
     """A token that ``publish`` and ``delete`` take for each state. The core sends it for requests without a
-    precondition, which then succeed while other programs keep changing the object. Since API 2.7."""
+    precondition, which then succeed while other programs keep changing the object."""
     only_bucket: str | None = None
-    """The bucket that :attr:`place` itself is. It cannot be deleted, and there is no other. Since API 2.7."""
+    """The bucket that :attr:`place` itself is. It cannot be deleted, and there is no other."""
     renames = False
-    """Whether it has :meth:`rename`. Otherwise RenameObject gets 501. Since API 2.7."""
+    """Whether it has :meth:`rename`. Otherwise RenameObject gets 501."""
 
     def is_excluded(self, name: str) -> bool:
         """Whether the blob ``BUCKET/KEY``, or all of ``BUCKET/``, is not served. It must not block.
 
         Scans and :meth:`stat` do not find such an object, and writes raise Unsupported. The core hides its
-        metadata, and keeps it. Since API 2.7.
+        metadata, and keeps it.
         """
         return False
 
@@ -110,12 +110,12 @@ class WatchedBackend(NativeBackend, ABC):
     def scan(self, bucket: str) -> AsyncIterator[Sequence[Seen | Skipped]]:
         """Yield the objects of a bucket in short pages, in the order of the UTF-8 bytes of their keys.
 
-        Since API 2.7, a page may have the attribute ``folders``: how many were entered for it. They count as
+        A page may have the attribute ``folders``: how many were entered for it. They count as
         progress, and for quotas.
         """
 
     def watch(self, *, limit: int) -> FolderWatch | None:
-        """A new watch, with which the core finds new and removed objects between scans. Since API 2.7.
+        """A new watch, with which the core finds new and removed objects between scans.
 
         It must not block. The watch raises Unsupported if it would need to remember more than ``limit``
         folders. ``None``: the backend has nothing cheaper than :meth:`scan`.
@@ -141,7 +141,7 @@ class WatchedBackend(NativeBackend, ABC):
     def is_harmless(self, blob: Blob, found: UpstreamObject) -> bool:
         """Whether a change that touches no byte explains the token of ``found``.
 
-        The core relies on this if it cannot compare the bytes. Since API 2.7.
+        The core relies on this if it cannot compare the bytes.
         """
         return self.is_at(blob, found)
 
@@ -149,7 +149,7 @@ class WatchedBackend(NativeBackend, ABC):
         """Whether headers and metadata of ``found``, which follows ``blob``, were written for other bytes.
 
         ``are_of_blob``: the core has the same ones for ``blob``, whose bytes differ. After ``True``,
-        :meth:`stat` should no longer return them. Since API 2.7.
+        :meth:`stat` should no longer return them.
         """
         return False
 
@@ -173,7 +173,7 @@ class WatchedBackend(NativeBackend, ABC):
         return
 
     async def rename(self, source: Blob, name: str, *, expect: str) -> Blob | None:
-        """Give an object another name in its bucket, durably. It keeps its date. Since API 2.7.
+        """Give an object another name in its bucket, durably. It keeps its date.
 
         ``expect`` is the token of the object that it replaces, or ``""``. Raises TokenMismatch if either name
         has another state. ``None``: nothing has changed, and the core must use :meth:`stage_rename`.
@@ -191,7 +191,7 @@ class WatchedBackend(NativeBackend, ABC):
     async def remove_empty_folders(
         self, name: str, allows: Callable[[str], Awaitable[bool]], moved_to: str | None = None
     ) -> Sequence[str]:
-        """Remove the empty folders of ``BUCKET/PREFIX/``, after creating them at ``moved_to``. Since API 2.7.
+        """Remove the empty folders of ``BUCKET/PREFIX/``, after creating them at ``moved_to``.
 
         ``allows`` is asked for each folder, with ``""`` or ``sub/deep/``. Returns some names that stay, also
         relative to the prefix. A backend without folders has nothing to do.

@@ -40,7 +40,7 @@ def read_json(document: bytes) -> Any:
 
 
 def is_nested_too_deeply(value: Any) -> bool:
-    """Whether a JSON value has far more levels than a policy. Since API 2.6.
+    """Whether a JSON value has far more levels than a policy.
 
     Check a client's value before you indent it, or pass it to a recursive function.
     """

@@ -101,8 +101,7 @@ class RestoreVersion(Command):
     """The id of the bucket's snapshot that has the version. The bucket then needs no versioning."""
     kept_in: int | None = None
     """The id of the bucket that must keep the replaced object: this bucket, with versioning enabled, or a
-    finished snapshot of it. Otherwise BUCKET_STATE; OBJECT_CHANGED if the key differs from that snapshot.
-    Since API 2.6."""
+    finished snapshot of it. Otherwise BUCKET_STATE; OBJECT_CHANGED if the key differs from that snapshot."""
 
     level = property(lambda command: COPY_LEVEL if command.snapshot or command.kept_in else RESTORE_LEVEL)
 
@@ -138,7 +137,7 @@ class DeleteObject(Command):
     replica: Replica | None = None
     """Adds the replica of a delete marker, without conditions. Refusals: as in :class:`CommitObject`."""
     kept_in: int | None = None
-    """See :attr:`RestoreVersion.kept_in`. Since API 2.6."""
+    """See :attr:`RestoreVersion.kept_in`."""
 
     level = property(lambda command: COPY_LEVEL if command.kept_in else _level_of_origin(command))
 
@@ -165,7 +164,7 @@ class PutObjectDocument(Command):
     """The change was copied from another bucket, and is not replicated further."""
     expected: bytes | None = None
     """The ACL or the tags that the version must have, or ``b""`` for none; otherwise OBJECT_CHANGED.
-    ``None``: any. Since API 2.5."""
+    ``None``: any."""
 
     def _level(self) -> int:
         return _level_of_origin(self) if self.expected is None else ADDED_TAGS_LEVEL

@@ -41,7 +41,7 @@ class SetDialect(Command):
     """Record the dialect of the store, unless one is recorded. Result: str, the recorded name.
 
     ``iam_seq`` changes with it. Refused: BUCKET_STATE if an object, a version, an upload or an intent has a
-    key that begins with ``refused_key_prefix``. So are later changes of such a key. Since API 2.6.
+    key that begins with ``refused_key_prefix``. So are later changes of such a key.
     """
 
     level = DIALECT_LEVEL

@@ -32,7 +32,7 @@ class MockS3:
     the mock has that server's methods, such as ``fail``, ``requests`` and ``policy``. Each outermost use
     begins with the state of a new server. Uses inside it share that state.
 
-    ``mock_aws`` and ``mock_s3`` are its instances. ``mock_aws`` (since API 2.9) also replaces the credentials
+    ``mock_aws`` and ``mock_s3`` are its instances. ``mock_aws`` also replaces the credentials
     and refuses requests to other AWS services.
     """
 
@@ -71,7 +71,7 @@ class MockS3:
         ``strict=True`` refuses unknown keys, wrong clocks and invented names, as AWS does. By default, a use
         is lenient unless it is inside a strict one. Of moto's ``config``, only ``passthrough`` has an effect:
         ``mock_aws`` lets these requests pass. It raises ValueError if it excludes S3. ``reset`` and
-        ``remove_data`` are those of :meth:`start` and :meth:`stop`. These three exist since API 2.7.
+        ``remove_data`` are those of :meth:`start` and :meth:`stop`.
         """
         _check_config(config, self._name)
         protection = self._protection

@@ -170,7 +170,7 @@ class Rehearsing(ABC):
     def policy(
         self, document: _Policy | Sequence[_Policy], *, context: Mapping[str, Any] | None = None
     ) -> Iterator[None]:
-        """Apply an IAM policy to all requests that would act as root, during a ``with`` block. Since API 2.9.
+        """Apply an IAM policy to all requests that would act as root, during a ``with`` block.
 
         - document: the path of a JSON file, JSON text or a dict; or a list with all policies of a role.
         - context: the values of condition keys in production, such as ``{"aws:SourceVpce": "vpce-1"}``.
@@ -191,7 +191,7 @@ class Rehearsing(ABC):
 
     @contextlib.contextmanager
     def permissions(self) -> Iterator[Permissions]:
-        """Record the permissions that root's requests need during a ``with`` block. Since API 2.9.
+        """Record the permissions that root's requests need during a ``with`` block.
 
         The ``policy()`` of the result returns them as an IAM policy, inside the block and after it.
         """

@@ -69,7 +69,7 @@ class Server(Rehearsing):
 
         With settings, the server also loads the installed plugins and takes longer to start.
         ``files`` is a folder to serve read-only: each folder in it is a bucket, unless the setting
-        ``storage.files.as_bucket`` makes it one bucket. Since API 2.6.
+        ``storage.files.as_bucket`` makes it one bucket.
         """
         given = _with_folder(dict(settings or {}), files)
         self._serves_folder = (given.get("storage") or {}).get("backend") == "files"
@@ -202,7 +202,7 @@ class Server(Rehearsing):
         self._request("PUT", name, body=b"" if self.region == "us-east-1" else body)
 
     def fork_bucket(self, source: str, name: str) -> None:
-        """Create the bucket ``name`` with the objects of ``source``. No data is copied. Since API 2.6.
+        """Create the bucket ``name`` with the objects of ``source``. No data is copied.
 
         Raises ValueError if ``source`` does not exist or ``name`` is not valid, and RuntimeError.
         """
@@ -216,7 +216,7 @@ class Server(Rehearsing):
             fork = self._admin("GET", "buckets", source, "forks", name)
 
     def keep_bucket(self, name: str) -> None:
-        """Let ``reset()`` keep a bucket, until it is deleted by :meth:`delete_bucket`. Since API 2.6.
+        """Let ``reset()`` keep a bucket, until it is deleted by :meth:`delete_bucket`.
 
         ``reset(initial=True)`` still deletes it.
         """

@@ -58,7 +58,7 @@ class CloudKit(StorageKit):
     claims: ClassVar[bool] = True
     """Whether a new store can take over existing objects. If not, ``claim`` raises Unsupported."""
     nests_keys: ClassVar[bool] = True
-    """Whether ``a`` and ``a/b`` can both be objects. If not, the second write raises Unsupported. API 2.6."""
+    """Whether ``a`` and ``a/b`` can both be objects. If not, the second write raises Unsupported."""
     part_size: ClassVar[int] = 5 * MIB
     """Size in bytes of all parts except the last: the minimum of upstream."""
     most_memory: ClassVar[int | None] = 48 * MIB

@@ -54,7 +54,7 @@ class StorageKit(ReadingTests):
     """The expected capabilities. A test fails if the backend has others."""
 
     checks_ranges: ClassVar[bool] = False
-    """The backend finds damage before it yields a wrong byte, also in a range. Since API 2.6."""
+    """The backend finds damage before it yields a wrong byte, also in a range."""
 
     pytestmark = pytest.mark.anyio
 

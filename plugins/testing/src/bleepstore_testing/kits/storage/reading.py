@@ -84,7 +84,7 @@ async def read(storage: StorageBackend, blob: Blob, start: int = 0, length: int 
 
 
 async def read_until_damage(storage: StorageBackend, blob: Blob, start: int, length: int) -> bytes:
-    """The bytes of a span that the reader yields before it ends or raises Damaged. Since API 2.6."""
+    """The bytes of a span that the reader yields before it ends or raises Damaged."""
     pieces = []
     with contextlib.suppress(Damaged):
         reader = await storage.open(blob, start, length)
@@ -97,10 +97,7 @@ async def read_until_damage(storage: StorageBackend, blob: Blob, start: int, len
 
 
 def damage_file(path: Path) -> bool:
-    """Change the byte in the middle of a file, and return ``True``: for ``StorageKit.damage``.
-
-    Since API 2.6.
-    """
+    """Change the byte in the middle of a file, and return ``True``: for ``StorageKit.damage``."""
     with path.open("r+b") as file:
         middle = file.seek(path.stat().st_size // 2)
         (byte,) = file.read(1)
