@@ -66,7 +66,7 @@ def distribution(tmp_path: Path) -> Callable[..., Path]:
         *,
         plugin: str | None = None,
         module: str | None = None,
-        requires_api: str = "(2, 0)",
+        requires_api: str = "(2, 9)",
         version: str = "1.2.3",
         entry: str = "plugin",
     ) -> Path:

@@ -19,22 +19,23 @@ PLUGIN = """
         from bleepstore.plugin import CommandSpec
 
         def command(name, **more):
-            def configure(parser):
-                parser.add_argument("words", nargs="*")
-
-            def run(options):
-                print("plugin", name, *options.words)
-                return 0
-
-            return CommandSpec(name=name, help="", configure=configure, run=run, **more)
+            return CommandSpec(name=name, help="", module=__name__, **more)
 
         return [
             command("start"),
             command("rm", parent="snapshot"),
             command("ls", parent="disks"),
             CommandSpec(name="shelf", help="", actions=[command("list")], default_action="list"),
-            CommandSpec(name="events", help="", actions=[command("status"), command("remove")]),
+            CommandSpec(name="crate", help="", actions=[command("status"), command("remove")]),
         ]
+
+def configure(parser):
+    parser.add_argument("words", nargs="*")
+    parser.set_defaults(action=parser.prog.split()[-1])
+
+def run(options):
+    print("plugin", options.action, *options.words)
+    return 0
 """
 
 
@@ -113,11 +114,11 @@ def test_commands_of_plugins_win_over_aliases_and_hints(run, distribution, monke
         "disks ls": "ls",
         "shelf ls": "list ls",
         "shelf lst": "list lst",
-        "events rm a": "remove a",
+        "crate rm a": "remove a",
     }.items():
         assert run(*line.split())[:2] == (0, f"plugin {printed}\n")
     assert resolved("snapshot ls a") == "snapshot list a"
-    error = error_of(run, "events ls")
+    error = error_of(run, "crate ls")
     assert "no action 'ls'" in error
     assert error.endswith("from status, remove")
 

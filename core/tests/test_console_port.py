@@ -39,7 +39,7 @@ async def serve(services, sockets):
 
 
 class Plugin:
-    requires_api = (2, 2)
+    requires_api = (2, 9)
 
     @hookimpl(tryfirst=True)
     def bleepstore_consoles(self):

@@ -44,16 +44,6 @@ def test_plugins_are_listed_as_json(run):
     assert local["registers"] == ["background_tasks", "commands", "problems", "storage_backends"]
 
 
-@pytest.mark.parametrize("disabled", ["", "notify", "notifications"])
-def test_json_lists_a_renamed_plugin_under_both_names(run, monkeypatch, disabled):
-    monkeypatch.setenv("BLEEPSTORE_PLUGINS_DISABLED", disabled)
-    entries = json.loads(run("plugins", "--json")[1])
-    listed = {plugin["name"]: plugin for plugin in entries}
-    assert listed["notify"] == {**listed["notifications"], "name": "notify", "renamed_to": "notifications"}
-    assert listed["notify"]["active"] == (not disabled)
-    assert len(listed) == len(entries)
-
-
 def active(run) -> dict[str, bool]:
     return {plugin["name"]: plugin["active"] for plugin in json.loads(run("plugins", "--json")[1])}
 
@@ -169,47 +159,21 @@ def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):
     assert error == f"bleepstore: data/metadata.db: {NO_STORE}"
 
 
-def test_plugins_reports_renamed_modules_that_a_plugin_imports(distribution):
-    body = "    def build(self):\n        from bleepstore.native_calls import Calls"
-    folder = distribution("shop-old", body, plugin="old", requires_api="(1, 0)")
-    line = run_with(folder, "plugins").stdout.splitlines()[-1]
-    assert line.startswith("old imports bleepstore.native_calls")
-    assert "to bleepstore.storage.threads" in line
-    assert "still works" in line
-    listed = {plugin["name"]: plugin for plugin in json.loads(run_with(folder, "plugins", "--json").stdout)}
-    assert listed["old"]["renamed_modules"] == {"bleepstore.native_calls": "bleepstore.storage.threads"}
-    assert listed["local"]["renamed_modules"] == {}
-
-
-@pytest.mark.full
-def test_command_from_functions_can_open_the_store(distribution):
-    """Version 1 of the plugin API had such commands."""
-    body = """
-    @hookimpl
-    def bleepstore_commands(self):
-        from bleepstore.plugin import CommandSpec
-        def configure(parser): parser.add_argument("--to")
-        def run(options): print(options.to, options.directory, callable(options.open_store)); return 1
-        return [CommandSpec(name="heat", help="", configure=configure, run=run, store=True)]
-"""
-    done = run_with(distribution("ovens", body, requires_api="(1, 0)"), "heat", "DIR", "--to", "200")
-    assert done.returncode == 1
-    assert done.stdout == "200 DIR True\n"
-    assert done.stderr == ""
-
-
 @pytest.mark.full
 def test_logged_warning_of_a_command_is_escaped(distribution):
     body = """
     @hookimpl
     def bleepstore_commands(self):
-        import logging
         from bleepstore.plugin import CommandSpec
-        def configure(parser): pass
-        def run(options): logging.warning("no blob of %s", "a\\nb\\x1b[2J"); return 0
-        return [CommandSpec(name="heat", help="", configure=configure, run=run, store=True)]
+        return [CommandSpec(name="heat", help="", module="heating", store=True)]
 """
-    done = run_with(distribution("ovens", body, requires_api="(1, 0)"), "heat", "DIR")
+    folder = distribution("ovens", body)
+    (folder / "heating.py").write_text(
+        "import logging\n"
+        "def configure(parser): pass\n"
+        "def run(options): logging.warning('no blob of %s', 'a\\nb\\x1b[2J'); return 0\n"
+    )
+    done = run_with(folder, "heat", "DIR")
     assert done.returncode == 0
     assert done.stderr == "bleepstore: no blob of a\\nb\\x1b[2J\n"
 

@@ -31,8 +31,8 @@ from bleepstore.storage import StorageBackend
 PROJECT = "bleepstore"
 API_VERSION = (2, 9)
 """Version of the published modules. Set ``requires_api`` of a plugin to the version it was written for."""
-OLDEST_API_VERSION = (1, 0)
-"""Oldest ``requires_api`` that the server accepts. The newest is :data:`API_VERSION`."""
+OLDEST_API_VERSION = (2, 5)
+"""Oldest ``requires_api`` that is accepted. All versions up to :data:`API_VERSION` are treated alike."""
 
 hookimpl = pluggy.HookimplMarker(PROJECT)
 
@@ -52,12 +52,12 @@ class Context(HashableValue):
     """``Services.shared`` is this same object."""
     directory: Path | None = None
     """A storage backend's ``build`` gets the directory of the metadata database, such as ``DIR`` of
-    ``bleepstore serve DIR``. It is ``None`` if the engine has no file. Since API 2.6."""
+    ``bleepstore serve DIR``. It is ``None`` if the engine has no file."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class StorageUrl(HashableValue):
-    """How a URL names a place of a native backend: ``SCHEME://HOST/PATH``. Since API 2.6."""
+    """How a URL names a place of a native backend: ``SCHEME://HOST/PATH``."""
 
     scheme: str
     host: str = ""
@@ -78,7 +78,7 @@ class StorageSpec(HashableValue):
     build: Callable[[Context], StorageBackend]
     section: type | None = None
     url: StorageUrl | None = None
-    """Makes it a target for backups. Its further settings are then in ``backup.NAME``. Since API 2.6."""
+    """Makes it a target for backups. Its further settings are then in ``backup.NAME``."""
 
 
 StorageWrapper: TypeAlias = Callable[[StorageBackend, MetadataEngine], StorageBackend]
@@ -113,13 +113,13 @@ class SectionSpec(HashableValue):
     section: type
     url_setting: str = ""
     """A setting with the URL of a storage backend. The section then has one for each such backend, and
-    ``options.storage_at(url, NAME, writes=...)`` builds the backend in a command. Since API 2.6."""
+    ``options.storage_at(url, NAME, writes=...)`` builds the backend in a command."""
     open_backup: Callable[[Any, str], AbstractAsyncContextManager[Services]] | None = None
     """Opens the store that is saved at such a URL, for ``bleepstore export URL``. It gets the options of the
-    command and the URL. Since API 2.6."""
+    command and the URL."""
     check: Callable[[Settings], None] | None = None
     """Further checks for ``bleepstore config check``, which may read files. It raises ``CommandFailed``. A
-    server does not call it. Since API 2.6."""
+    server does not call it."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -132,13 +132,10 @@ class CommandSpec(HashableValue):
     """Dotted name of the module of the command, which is imported only when the command runs. Its function
     ``configure(parser)`` adds options to an :mod:`argparse` parser. Its function ``run(options)`` does the
     work and returns the exit code, or raises :class:`bleepstore.terminal.CommandFailed`."""
-    configure: Callable[[Any], None] | None = None
-    run: Callable[[Any], int] | None = None
-    """Plugins for version 1 of the contracts give both functions themselves, instead of ``module``."""
     store: bool = False
     """The command works on a store. It has the arguments ``DIR`` and ``--config`` of ``serve``, and the
     configuration is in ``options.settings``. ``options.complete(text)`` adds both to the commands that a
-    message names in backticks (since API 2.6).
+    message names in backticks.
 
     ``async with options.open_store() as services`` opens the store. It fails while a server uses the store.
     ``open_store(shared=True)`` also opens a store that a server uses, and a store that is read-only.
@@ -147,7 +144,7 @@ class CommandSpec(HashableValue):
     actions: Sequence[CommandSpec] = ()
     """Subcommands: ``bleepstore NAME ACTION``. A command that has them has no ``module``."""
     default_action: str = ""
-    """The action that runs if the arguments name none. Since API 2.5."""
+    """The action that runs if the arguments name none."""
     parent: str = ""
     """Makes this an action of another command that has actions: ``bleepstore PARENT NAME``."""
     group: str = ""
@@ -209,7 +206,7 @@ class ProblemCheck(HashableValue):
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class ApiSpec(HashableValue):
-    """An API with its own paths and formats: see :mod:`bleepstore.signed_apis`. Since API 2.5."""
+    """An API with its own paths and formats: see :mod:`bleepstore.signed_apis`."""
 
     prefix: str
     """The beginning of its paths, below ``/_bleepstore/`` or ``/minio/admin/``. It hides routes there."""

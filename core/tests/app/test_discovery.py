@@ -92,7 +92,7 @@ def test_damaged_distribution_with_a_plugin_is_not_ignored(distribution, monkeyp
 
 
 def test_plugin_can_be_a_module(distribution, found):
-    module = "from bleepstore.plugin import hookimpl\nrequires_api = (2, 0)\n"
+    module = "from bleepstore.plugin import hookimpl\nrequires_api = (2, 9)\n"
     module += "@hookimpl\ndef bleepstore_sections():\n    return []\n"
     distribution("shop-module", module=module)
     points = found()
@@ -194,7 +194,8 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
     ("requires_api", "facts"),
     [
         ("(3, 0)", ["version 3.0", "provides 2.9"]),
-        ("(0, 9)", ["version 0.9", "provides 2.9"]),
+        ("(1, 0)", ["version 1.0", "upgrade the plugin", "requires_api = (2, 9)"]),
+        ("(2, 4)", ["version 2.4", "upgrade the plugin", "requires_api = (2, 9)"]),
         ("(2, 10)", ["version 2.10", "provides 2.9"]),
         ("None", ["requires_api = (MAJOR, MINOR)"]),
         ("'1.0'", ["requires_api = (MAJOR, MINOR)"]),
@@ -208,8 +209,8 @@ def test_plugin_for_another_api_version_is_refused(distribution, found, requires
         assert fact in message
 
 
-@pytest.mark.parametrize("requires_api", ["(1, 0)", "(2, 0)"])
-def test_plugins_for_both_api_versions_are_accepted(distribution, found, requires_api):
+@pytest.mark.parametrize("requires_api", ["(2, 5)", "(2, 9)"])
+def test_plugins_for_oldest_and_newest_api_version_are_accepted(distribution, found, requires_api):
     distribution("shop-old", BACKEND.format(name="old"), requires_api=requires_api, plugin="old")
     assert discover(found=found()).inventory[0].active
 
@@ -267,10 +268,7 @@ def commands_of(plugins):
 @pytest.mark.parametrize(
     ("name", "requires_api", "wins"),
     [
-        ("serve", "(1, 0)", False),
-        ("mv", "(2, 0)", True),
-        ("mv", "(2, 4)", False),
-        ("user", "(1, 0)", True),
+        ("serve", "(2, 5)", False),
         ("trace", "(2, 6)", True),
     ],
 )
@@ -303,11 +301,16 @@ def test_two_plugins_with_one_command_are_loaded(distribution, found):
 # The tests with the lowest versions of dependencies run without the plugin select.
 @pytest.mark.parametrize("name", ["lifecycle", *entry_points(group=PROJECT, name="select").names])
 def test_section_is_refused_if_the_built_in_one_is_not_newer(distribution, found, name):
-    distribution("shop-a", SECTION.format(name=name), plugin="a", requires_api="(2, 4)")
+    distribution("shop-a", SECTION.format(name=name), plugin="a")
     message = refused(found=[*entry_points(group=PROJECT, name="select"), *found()])
     assert message.startswith("plugin a of shop-a: ")
     assert f"section {name}" in message
     assert "already used" in message
+
+
+def test_command_without_module_and_actions_is_refused(distribution, found):
+    distribution("shop-a", COMMAND.format(name="greet").replace(', module="hooks"', ""), plugin="a")
+    assert "command greet must have a module" in refused(found=found())
 
 
 def test_error_of_failing_hook_names_plugin(distribution, found):
@@ -352,7 +355,7 @@ def test_section_that_no_file_can_set_is_refused(distribution, found, section, c
 from dataclasses import dataclass
 from bleepstore.plugin import SectionSpec, hookimpl
 
-requires_api = (2, 0)
+requires_api = (2, 9)
 
 {section}
 

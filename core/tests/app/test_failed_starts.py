@@ -47,7 +47,7 @@ async def test_engine_without_a_plugin_is_named_in_the_error(tmp_path):
 class Broken:
     """A plugin with hooks that fail as configured."""
 
-    requires_api = (2, 0)
+    requires_api = (2, 9)
 
     def __init__(self, where: str) -> None:
         self._where = where

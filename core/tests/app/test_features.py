@@ -42,14 +42,20 @@ COMMAND = """
     @hookimpl
     def bleepstore_commands(self):
         from bleepstore.plugin import CommandSpec
-        return [CommandSpec(name="lifecycle", help="count", configure=lambda parser: None, run=lambda _: 7)]
+        return [CommandSpec(name="lifecycle", help="count", module=__name__)]
 """
 ACTION = """
     @hookimpl
     def bleepstore_commands(self):
         from bleepstore.plugin import CommandSpec
-        parts = {"help": "count", "configure": lambda parser: None, "run": lambda options: 7}
-        return [CommandSpec(name=name, parent="admin", **parts) for name in ("health", "tasks")]
+        names = ("health", "tasks")
+        return [CommandSpec(name=name, parent="admin", help="count", module=__name__) for name in names]
+
+def configure(parser):
+    pass
+
+def run(options):
+    return 7
 """
 
 
@@ -150,12 +156,6 @@ def test_action_of_a_plugin_reports_an_invalid_configuration(install, run, empty
     Path("bleepstore.yaml").write_text("plugins: {disabled: [unknown]}")
     assert "no plugin is named 'unknown'" in run("admin", "health")[2]
     assert "keep-deleted" in run("admin", "--help")[1]
-
-
-def test_earlier_plugin_keeps_its_command_if_the_feature_is_disabled(install, run, empty_folder):
-    install(COMMAND, requires_api="(1, 0)")
-    Path("bleepstore.yaml").write_text("plugins: {disabled: [upkeep]}")
-    assert run("lifecycle") == (7, "", "")
 
 
 def test_plugin_with_the_command_of_a_disabled_feature_gets_a_notice(install):

@@ -5,8 +5,10 @@ from dataclasses import replace
 from importlib.metadata import entry_points
 from inspect import signature
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
+from bleepstore.admin.endpoints import Endpoints
 from bleepstore.exchange import Load
 from bleepstore.optional.bundled_parts import BUNDLED_PARTS, BundledPart
 from bleepstore.optional.own_packages import BUNDLED
@@ -15,7 +17,6 @@ from bleepstore.s3 import control
 from bleepstore.s3.unimplemented import FALLBACK_ROWS, not_implemented
 from bleepstore.settings import Settings
 
-from tests.release.releases import built_in_names
 from tests.support.repository import ROOT
 
 POINTS = {point.name: point for point in entry_points(group="bleepstore")}
@@ -29,8 +30,11 @@ SECTIONS = {
 
 def results(name, hook):
     function = getattr(POINTS[name].load(), f"bleepstore_{hook}", lambda: ())
-    needs_context = "context" in signature(function).parameters
-    return list(function(SimpleNamespace(settings=Settings())) if needs_context else function())
+    services = MagicMock(settings=Settings())
+    services.shared.__contains__.return_value = True
+    services.shared.__getitem__.return_value = Endpoints(services)
+    arguments = {"context": SimpleNamespace(settings=services.settings), "services": services}
+    return list(function(*(arguments[name] for name in signature(function).parameters)))
 
 
 @pytest.mark.parametrize("part", PARTS.values(), ids=PARTS)
@@ -82,7 +86,7 @@ def test_table_of_bundled_parts_has_the_names_of_their_plugins():
         if point.module.partition(".")[0] not in BUNDLED:
             continue
         commands = sorted(spec.name for spec in results(name, "commands"))
-        routes = [route.path for route in built_in_names.results(point.load(), "routes")]
+        routes = [route.path for route in results(name, "routes")]
         has_admin_calls = bool(results(name, "admin_calls"))
         sections = [at + spec.name for hook, at in SECTIONS.items() for spec in results(name, hook)]
         expected.append(BundledPart(name, tuple(commands), tuple(routes), has_admin_calls, tuple(sections)))

@@ -1,18 +1,9 @@
-"""``plugins.disabled: [admin]`` has the effect that it had in release 0.6."""
-
-import sys
+"""``plugins.disabled: [admin]`` turns off the health checks and the whole admin API."""
 
 import httpx
 import pytest
 from bleepstore.app import create_app
 from bleepstore.settings import PluginsSettings, Settings
-
-OWN_TRACE = """
-    @hookimpl
-    def bleepstore_commands(self):
-        from bleepstore.plugin import CommandSpec
-        return [CommandSpec(name="trace", help="count", configure=lambda parser: None, run=lambda _: 7)]
-"""
 
 
 @pytest.fixture
@@ -36,12 +27,3 @@ def test_commands_stay_for_other_servers(disabled, run, command):
     code, output, _ = run(*command.split(), "--help")
     assert code == 0
     assert output.startswith(f"usage: bleepstore {command}")
-
-
-def test_command_of_an_earlier_plugin_still_replaces_ours(disabled, run, distribution, monkeypatch):
-    monkeypatch.syspath_prepend(distribution("own-trace", OWN_TRACE, requires_api="(2, 6)"))
-    try:
-        code, _, _ = run("trace")
-    finally:
-        sys.modules.pop("own_trace", None)
-    assert code == 7

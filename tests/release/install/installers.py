@@ -55,8 +55,7 @@ def commit_all(repository: Path) -> str:
 
 def has_the_default_plugins(programs: Path, *extras: str) -> None:
     """Each plugin of ``pip install bleepstore`` and of these extras is active, once and in this version."""
-    listed = json.loads(run(str(programs / "bleepstore"), "plugins", "--json"))
-    plugins = [plugin for plugin in listed if "renamed_to" not in plugin]
+    plugins = json.loads(run(str(programs / "bleepstore"), "plugins", "--json"))
     assert {(plugin["version"], plugin["active"]) for plugin in plugins} == {(__version__, True)}
     assert {part.name for part in BUNDLED_PARTS} <= {plugin["name"] for plugin in plugins}
     others = [

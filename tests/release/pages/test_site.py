@@ -60,7 +60,7 @@ def check_reference(site: Path) -> None:
     assert "bleepstore_testing" not in text  # users import bleepstore.testing
     assert "abstractmethod async stage_upload(" in text
     assert "Makes it a target for backups." in text  # the docstring of a field
-    assert "OLDEST_API_VERSION = (1, 0)" in text
+    assert "OLDEST_API_VERSION = (2, 5)" in text
     assert re.findall(r"``|:\w+:`|~\w+\.\w+|Bases: .*Value\b", text) == []
     assert "build/reference/index.html" in (site / "docs/README.html").read_text()
     assert '"stage_upload"' in (site / "searchindex.js").read_text()

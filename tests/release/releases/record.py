@@ -2,7 +2,7 @@
 
     .venv/bin/python -m tests.release.releases.record NAME
 
-writes ``tests/release/releases/NAME.tar.xz`` and ``names/NAME.json``, to be committed with the release.
+writes ``tests/release/releases/NAME.tar.xz``, to be committed with the release.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from pathlib import Path
 
 from bleepstore.cli.main import parser_of
 
-from tests.release.releases.built_in_names import record_names
 from tests.release.releases.command_lines import command_lines
 from tests.release.releases.store_facts import read_facts
 from tests.release.releases.store_objects import OWNERS, fill_objects
@@ -84,5 +83,4 @@ if __name__ == "__main__":
     parser.add_argument("name", metavar="NAME", help="of the release, as 0.2.0")
     name = parser.parse_args().name
     record(path := archive_of(name))
-    record_names(name, {})
     print(f"{path}: {path.stat().st_size >> 10} KiB")

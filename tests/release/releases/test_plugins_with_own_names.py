@@ -61,7 +61,7 @@ def shop(request, tmp_path):
         server.kill()
 
 
-@pytest.mark.parametrize("shop", [((2, 6), "exchange_wrappers"), ((2, 0), "authenticators")], indirect=True)
+@pytest.mark.parametrize("shop", [((2, 6), "exchange_wrappers"), ((2, 5), "authenticators")], indirect=True)
 def test_earlier_plugin_keeps_unknown_names_ignored(shop):
     assert shop.ask("PUT", "/shop/k?mark", b"", x_amz_if_marked="1", x_tigris_marked="1").status == 200
     assert shop.ask("POST", "/shop/k?mark", b"").status == 405

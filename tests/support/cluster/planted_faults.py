@@ -98,7 +98,7 @@ class PlantedFaults:
     """Breaks what the environment names."""
 
     name = "planted-faults"
-    requires_api = (2, 0)
+    requires_api = (2, 9)
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

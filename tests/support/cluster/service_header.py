@@ -21,7 +21,7 @@ class ServiceHeader:
     """Asks the engine, as nothing that clients see tells it."""
 
     name = "service-header"
-    requires_api = (2, 0)
+    requires_api = (2, 9)
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

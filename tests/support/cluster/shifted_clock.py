@@ -17,7 +17,7 @@ class ShiftedClock:
     """Changes the wall clock of the process; what measures spans of time goes on."""
 
     name = "shifted-clock"
-    requires_api = (2, 0)
+    requires_api = (2, 9)
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

@@ -316,7 +316,7 @@ def _replacing_commands(
     from bleepstore.app.plugins.built_in_names import action_kind, added_in, is_built_in
     from bleepstore.plugin import OLDEST_API_VERSION, CommandSpec
 
-    if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) == OLDEST_API_VERSION:
+    if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) <= OLDEST_API_VERSION:
         return ()
     if all(is_built_in(point.module) for point in installed()):
         return ()
@@ -378,7 +378,7 @@ def _add(commands: Any, specs: Iterable[CommandSpec], given: Sequence[str] | Non
 
 
 def _configure(parser: Parser, spec: CommandSpec) -> None:
-    module: Any = import_module(spec.module) if spec.module else spec
+    module = import_module(spec.module)
     run = None
     if spec.store:
         from bleepstore.cli.options import add_store_options, on_store
@@ -392,7 +392,7 @@ def _configure(parser: Parser, spec: CommandSpec) -> None:
 
 def _refusal(spec: CommandSpec) -> Callable[[argparse.Namespace], int] | None:
     """A stand-in that fails with the reason, if one of our commands cannot run on this system."""
-    package = (spec.module or "").partition(".")[0].replace("_", "-")
+    package = spec.module.partition(".")[0].replace("_", "-")
     reason = next((part.left_out for part in PARTS.values() if part.package == package), "")
 
     def refuse(_: argparse.Namespace) -> int:

@@ -318,10 +318,16 @@ def _check_api(where: str, plugin: Any) -> None:
         raise DiscoveryError(
             f"{where}: must declare the plugin API version that it requires: requires_api = (MAJOR, MINOR)"
         )
-    if not OLDEST_API_VERSION <= wanted <= API_VERSION:
+    declared = f"{wanted[0]}.{wanted[1]}"
+    provided = f"{API_VERSION[0]}.{API_VERSION[1]}"
+    if wanted > API_VERSION:
         raise DiscoveryError(
-            f"{where}: needs version {wanted[0]}.{wanted[1]} of the plugin API, but this release provides "
-            f"{API_VERSION[0]}.{API_VERSION[1]}"
+            f"{where}: needs version {declared} of the plugin API, but this release provides {provided}"
+        )
+    if wanted < OLDEST_API_VERSION:
+        raise DiscoveryError(
+            f"{where}: was written for version {declared} of the plugin API, which is no longer supported: "
+            f"upgrade the plugin, or adapt it to version {provided} and set requires_api = {API_VERSION}"
         )
 
 

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from bleepstore.app.plugins.plugin_manager import Manager, Replacement
-from bleepstore.events import Event, EventSink
 from bleepstore.exchange import Operation
 
 if TYPE_CHECKING:
@@ -15,15 +13,6 @@ if TYPE_CHECKING:
 
 LAST_WITHOUT_REFUSALS = (2, 6)
 """Up to this version, the server ignored all query names and headers that it did not know."""
-LAST_WITH_FEW_EVENTS = (2, 0)
-_EARLY_EVENTS = frozenset(
-    {f"s3:ObjectCreated:{how}" for how in ("Put", "Copy", "CompleteMultipartUpload")}
-    | {
-        f"s3:{cause}:{how}"
-        for cause in ("ObjectRemoved", "LifecycleExpiration")
-        for how in ("Delete", "DeleteMarkerCreated")
-    }
-)
 
 
 def choose_operations(
@@ -74,25 +63,3 @@ def order_routes(manager: Manager, routes: Sequence[tuple[str, BaseRoute]]) -> l
         return max([position, *earlier]), True
 
     return [routes[position][1] for position in sorted(range(len(routes)), key=place)]
-
-
-def sink_for_version(manager: Manager, plugin: str, sink: EventSink) -> EventSink:
-    """The sink, with a filter if its plugin does not know all kinds of events."""
-    return _EarlySink(sink) if manager.written_for(plugin) <= LAST_WITH_FEW_EVENTS else sink
-
-
-class _EarlySink(EventSink):
-    """Passes on only the kinds of events of version 2.0, in which the upload of a form was a Put."""
-
-    def __init__(self, sink: EventSink) -> None:
-        self._sink = sink
-        self.name = sink.name
-        self.all_buckets = sink.all_buckets
-
-    async def deliver(self, events: Sequence[Event]) -> None:
-        renamed = (
-            replace(event, name="s3:ObjectCreated:Put") if event.name == "s3:ObjectCreated:Post" else event
-            for event in events
-        )
-        if known := [event for event in renamed if event.name in _EARLY_EVENTS]:
-            await self._sink.deliver(known)

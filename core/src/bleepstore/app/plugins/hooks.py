@@ -16,7 +16,6 @@ from bleepstore.app.plugins.earlier_plugins import (
     LAST_WITHOUT_REFUSALS,
     choose_operations,
     order_routes,
-    sink_for_version,
 )
 from bleepstore.app.plugins.hook_results import WrongContribution, call, contributions
 from bleepstore.app.plugins.plugin_manager import Manager, Replacement, implementations
@@ -130,7 +129,7 @@ class Hooks:
         if shared := next((name for name in names if names.count(name) > 1), None):
             # They would share a cursor, and each would miss the events that the other received.
             raise StartFailed(f"two event sinks are named {shared!r}")
-        return [sink_for_version(self._manager, plugin, sink) for plugin, sink in sinks]
+        return [sink for _, sink in sinks]
 
     def earlier_readers(self) -> Sequence[str]:
         """The plugins whose wrapper or authenticator may read a name and leave it in the request."""

@@ -50,6 +50,8 @@ class Claims:
         replacements = []
         notices = []
         for implementation, kind, spec in self._specs(plugin):
+            if kind == "command" and not (spec.module or spec.actions):
+                raise WrongContribution(f"the command {spec.name} must have a module or actions")
             if getattr(spec, "parent", ""):
                 # Otherwise the first action with a name is used, and built-in plugins come first.
                 if self._replaces_action(plugin, spec, owners):

@@ -1,4 +1,4 @@
-"""Finds the modules of the core that a plugin imports, and those among them that were renamed."""
+"""Finds the modules of the core that a plugin imports."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
-from bleepstore.old_names.renamed_modules import VERSION_1
 from bleepstore.plugin import PROJECT
 
 
@@ -37,9 +36,3 @@ def all_imports(package: str) -> Iterator[tuple[str, str]]:
             origin = f"{'.' * node.level}{node.module}." if isinstance(node, ast.ImportFrom) else ""
             for alias in node.names:
                 yield f"{file.name}:{node.lineno}", f"{origin}{alias.name}"
-
-
-def renamed_imports(module: str) -> dict[str, str]:
-    """Old names of core modules that the package of ``module`` imports, with their new names."""
-    imported = {name.partition(".")[0] for _, name in core_imports(module.partition(".")[0])}
-    return {f"{PROJECT}.{old}": f"{PROJECT}.{new}" for old, new in VERSION_1.items() if old in imported}

@@ -123,7 +123,7 @@ class ExamplePlugin:
     """One of everything."""
 
     name = "example"
-    requires_api = (2, 5)
+    requires_api = (2, 9)
 
     @hookimpl
     def bleepstore_storage_backends(self) -> Iterable[StorageSpec]:
