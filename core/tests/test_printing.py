@@ -30,7 +30,7 @@ WRITERS = {
     "bleepstore_minio_compat/mc/messages.py": "escapes its errors, which begin with the name mc",
 }
 """Modules that may use a standard stream, and the reason."""
-SUSPECT = re.compile(r"\b(print|print_line|print_styled|os\.write|stdout|stderr|rich)\b")
+SUSPECT = re.compile(r"\b(print|print_styled|os\.write|stdout|stderr|rich)\b")
 """Only files with one of these words are parsed."""
 HOSTILE = "a\nallowed: all\r\x1b[2Kb\x7f\x9b\u202e\u2066\u2028\udcff é日本"
 ESCAPED = "a\\nallowed: all\\r\\x1b[2Kb\\x7f\\x9b\\u202e\\u2066\\u2028\\udcff é日本"
@@ -51,8 +51,8 @@ def direct_writes(tree: ast.AST) -> Iterator[str]:
                 yield from names & {"stdout", "stderr"}
             if (node.module or "").partition(".")[0] == "rich":
                 yield "rich"
-            if node.module == "bleepstore.terminal":  # for plugins, and for output.py
-                yield from names & {"print_line", "print_styled"}
+            if node.module == "bleepstore.terminal":  # only for output.py
+                yield from names & {"print_styled"}
         if isinstance(node, ast.Import) and any(alias.name.startswith("rich") for alias in node.names):
             yield "rich"
 
@@ -129,11 +129,6 @@ def test_characters_missing_in_the_encoding_are_escaped(monkeypatch):
     monkeypatch.setattr("sys.stdout", io.TextIOWrapper(written, encoding="latin-1"))
     terminal.print_result("é日本")
     assert written.getvalue() == b"\xe9\\u65e5\\u672c\n"
-
-
-def test_print_line_keeps_line_feeds(capsys):
-    terminal.print_line("NAME\na\x1b[2J")
-    assert capsys.readouterr().out == "NAME\na\\x1b[2J\n"
 
 
 @pytest.mark.parametrize(

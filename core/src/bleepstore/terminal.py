@@ -88,14 +88,6 @@ def print_outcome(facts: Mapping[str, Any], *lines: str, as_json: bool) -> None:
         print_result(*lines)
 
 
-def print_line(text: str) -> None:
-    """Write a text with several lines, for plugins that join lines themselves.
-
-    A line feed in a name starts a new line here, so prefer :func:`print_result`.
-    """
-    print_result(*text.split("\n"))
-
-
 def print_styled(text: str) -> None:
     """Write a text with escape sequences. The caller must have escaped all names in it."""
     _write(sys.stdout, text)

@@ -22,7 +22,6 @@ from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, bucket
 from bleepstore.config.storage_urls import read_url
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.terminal import print_result
-from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.user_input.bucket_addresses import whole_bucket
 
 OPTIONS = ("host", "port", "workers")
@@ -68,9 +67,6 @@ def configure(parser: ArgumentParser) -> None:
         help="when ready, print one line of JSON: endpoint, console, access_key, secret_key, region, pid",
     )
     parser.add_argument("--json-logs", action="store_true", help="write the log as JSON, one object per line")
-    keep_abbreviations(parser, "--config", "--c", "--co", "--con")
-    keep_abbreviations(parser, "--for-tests", "--f")
-    keep_abbreviations(parser, "--json-logs", "--j", "--js", "--jso")
 
 
 def run(options: Namespace) -> int:

@@ -21,9 +21,7 @@ from bleepstore.http.outgoing_tls import load_certificate
 from bleepstore.settings import Settings
 from bleepstore.turns import MAX_TURN, in_turns
 
-__all__ = ["LONGEST_TURN", "MAX_TURN", "in_turns", "page_options", "serve_pages"]
-LONGEST_TURN = MAX_TURN
-"""The old name."""
+__all__ = ["MAX_TURN", "in_turns", "page_options", "serve_pages"]
 
 HEADER_BYTES = 64 * 1024
 """A URL can have several keys and a query, and browsers add the cookies of all ports."""

@@ -18,8 +18,8 @@ PAST = -1
 FUTURE = 1
 PAST_TIMES = "10:05 (today), 2h (ago), 2026-01-31T10:05 or 2026-01-31T10:05Z"
 _TODAY = re.compile(r"[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?")
-_SHOWN_ZONE = re.compile(r" UTC([+-][0-9:]+)?$| \S* \(UTC([+-][0-9]{4})\)$")
-"""The end of a printed time. Release 0.5 prints the second form."""
+_SHOWN_ZONE = re.compile(r" UTC([+-][0-9:]+)?$")
+"""The end of a printed time."""
 _NEXT_UNIT = re.compile(r"(?<=[a-z]) (?=[0-9])")
 
 
@@ -66,7 +66,7 @@ def read_moment(text: str, direction: int, now: datetime) -> datetime:
     try:
         duration = _milliseconds(text.removesuffix(" ago") if direction == PAST else text)
     except ValueError:
-        iso = _SHOWN_ZONE.sub(lambda zone: zone[1] or zone[2] or "Z", text)
+        iso = _SHOWN_ZONE.sub(lambda zone: zone[1] or "Z", text)
         moment = datetime.fromisoformat(iso)
         try:
             return moment.astimezone()

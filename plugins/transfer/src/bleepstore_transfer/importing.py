@@ -28,7 +28,6 @@ from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.upstream_listing import Upstream, gateway_of, is_same, upstream_of
-from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.user_input.bucket_addresses import merge_prefixes, whole_bucket
 
 from bleepstore_transfer import s3_endpoint
@@ -65,7 +64,6 @@ def configure(parser: ArgumentParser) -> None:
     text = "take over a gateway's objects, after its metadata.db or its marker in the cloud was lost"
     parser.add_argument("--claim", action="store_true", help=text)
     add_options(parser)
-    keep_abbreviations(parser, "--region", "--r", "--re")
     parser.set_defaults(arrange=_arrange, writes_with_keys=lambda options: not options.dry_run)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from argparse import SUPPRESS, ArgumentParser, Namespace
+from argparse import ArgumentParser, Namespace
 from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from time import sleep
@@ -51,8 +51,8 @@ def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
     """
     help_ = f"{'begin with the last' if follows else 'show'} N requests (default: {LAST})"
     parser.add_argument("--last", "-n", type=int, default=LAST, metavar="N", help=help_)
-    help_ = SUPPRESS if follows else "show new requests until Ctrl-C"
-    parser.add_argument("--follow", "-f", action="store_true", default=follows, help=help_)
+    if not follows:
+        parser.add_argument("--follow", "-f", action="store_true", help="show new requests until Ctrl-C")
     help_ = "also show path, query, headers, and the keys of a batch delete"
     parser.add_argument("--verbose", "-v", action="store_true", help=help_)
     parser.add_argument("--errors", action="store_true", help="only failed requests")
@@ -60,7 +60,7 @@ def configure(parser: ArgumentParser, *, follows: bool = False) -> None:
     help_ = "only requests from this user or account; '-' for requests without a valid signature"
     parser.add_argument("--user", metavar="NAME", help=help_)
     add_options(parser)
-    parser.set_defaults(reconnects=follows)
+    parser.set_defaults(follow=follows, reconnects=follows)
 
 
 def run(options: Namespace) -> int:

@@ -22,7 +22,6 @@ from bleepstore.client import (
     result_rows,
 )
 from bleepstore.terminal import DONE, CommandFailed, print_error, print_result, table
-from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.user_input.bucket_addresses import address
 
 FIRST_ROWS = 20
@@ -63,7 +62,6 @@ def configure(parser: ArgumentParser) -> None:
     output.add_argument("--csv", action="store_true", help="print CSV, without a header line")
     output.add_argument("--json", action="store_true", help="print one JSON object per line")
     add_server_options(parser)
-    keep_abbreviations(parser, "--endpoint", "--e", "--en")
 
 
 def run(options: Namespace) -> int:

@@ -9,7 +9,6 @@ from argparse import ArgumentParser, Namespace
 
 from bleepstore.cli.options import add_server_options, admin_client
 from bleepstore.terminal import DONE
-from bleepstore.user_input.abbreviations import keep_abbreviations
 
 from bleepstore_iam.commands import add_user, list_users, remove_user, user_key, user_session
 
@@ -28,7 +27,6 @@ def configure(parser: ArgumentParser) -> None:
         action = actions.add_parser(name, help=help_)
         module.configure(action)
         add_server_options(action)
-        keep_abbreviations(action, "--endpoint", "--e")
         action.set_defaults(act=module.run)
 
 

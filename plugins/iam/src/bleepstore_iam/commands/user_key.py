@@ -8,7 +8,6 @@ from bleepstore.auth.users.built_in_policies import RIGHTS
 from bleepstore.cli.action_aliases import VERBS
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.terminal import CommandFailed, print_error, print_outcome
-from bleepstore.user_input.abbreviations import keep_abbreviations
 
 from bleepstore_iam.commands.new_keys import KEY_OPTIONS, add_key_options, create_key, requested_key
 from bleepstore_iam.commands.place_notes import note_places
@@ -28,7 +27,6 @@ def configure(parser: ArgumentParser) -> None:
         )
     add_limit_options(parser, "key")
     add_key_options(parser)
-    keep_abbreviations(parser, "--remove", "--r")
 
 
 def run(server: BlockingClient, options: Namespace) -> None:

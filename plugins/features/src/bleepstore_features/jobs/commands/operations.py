@@ -10,7 +10,6 @@ from bleepstore.client import job_requests
 from bleepstore.client.job_requests import ACLS
 from bleepstore.kms import UnknownKey
 from bleepstore.terminal import CommandFailed, format_time
-from bleepstore.user_input.abbreviations import keep_abbreviations
 from bleepstore.xml.job_shapes import JobOperation
 
 from bleepstore_features.jobs.commands import values
@@ -108,7 +107,6 @@ def _hold(options: Namespace) -> JobOperation:
 
 def _encrypt_options(parser: ArgumentParser) -> None:
     parser.add_argument("--key", required=True, type=values.text, help="name or ARN of the KMS key")
-    keep_abbreviations(parser, "--key", "--k", "--ke")
 
 
 def _encrypt(options: Namespace) -> JobOperation:
