@@ -9,7 +9,7 @@ from bleepstore import turns
 from bleepstore.fairness import turn_state
 from bleepstore.fairness.holders import USER, yielding_holder
 from bleepstore.metadata.lifecycle_rules import read_rules, read_rules_in_turns
-from bleepstore.shares import ACCOUNT, Rota, SharedThreads, Slots, even_part
+from bleepstore.shares import ACCOUNT, SharedThreads, Slots, even_part
 from bleepstore.turns import next_turn
 
 pytestmark = pytest.mark.anyio
@@ -212,18 +212,6 @@ def test_spare_thread_serves_another_user_while_one_blocks_all_threads():
             assert other.run(submit, threads, "a", int, "7").result(30) == 7
         finally:
             end.set()
-
-
-def test_rota_of_earlier_releases_takes_and_returns_accounts():
-    rota = Rota(1)
-    for item in ("a1", "a2", "b1", "b2"):
-        rota.add(item[0], item)
-    rota.remove("b", "b1")
-    assert rota.take() == ("a", "a1")
-    assert rota.take() is None
-    rota.give_back("a")
-    assert rota.take() == ("b", "b2")
-    assert rota.waiting() == ["a2"]
 
 
 def test_full_pool_takes_from_the_largest_account_and_then_from_the_largest_user():

@@ -19,7 +19,7 @@ NOTIFICATION = "notification"
 SERVER = "s3.amazonaws.com"
 """Requester and address of the server itself, as on AWS."""
 CLIENT_SEPARATOR = "\n"
-"""Precedes access key and user agent in :meth:`Origin.dump`. Older releases must not get that part."""
+"""Precedes access key and user agent in :meth:`Origin.dump`."""
 CLIENT_LEVEL = 11
 """The feature level from which the nodes of a cluster know this part."""
 RESTORE_COMPLETED = "s3:ObjectRestore:Completed"
@@ -141,8 +141,8 @@ class Event(HashableValue):
     storage_class: str | None = None
     """The new storage class, for ``s3:LifecycleTransition``."""
     replication: ReplicationFailure | None = None
-    """The failure of ``s3:Replication:OperationFailedReplication`` in a followed bucket. It is ``None`` while
-    a node of the cluster has a release without this field."""
+    """The failure of ``s3:Replication:OperationFailedReplication`` in a followed bucket. It is ``None`` in a
+    cluster whose feature level is too low for this field."""
     headers: tuple[tuple[str, str], ...] | None = None
     """Names in lower case and values of the object's stored headers, such as ``content-type`` and
     ``x-amz-meta-*``. Recorded if ``origin`` has an ``access_key``, unless the object was removed."""

@@ -16,20 +16,18 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, TypedDict, TypeVar
 
 from bleepstore._values import HashableValue, Value
-
-# ``X as X`` also exports the name: version 1 of the contracts published it here.
-from bleepstore.access import ANONYMOUS as ANONYMOUS
-from bleepstore.access import Account as Account
-from bleepstore.access import Accounts as Accounts
-from bleepstore.access import Authentication as Authentication
-from bleepstore.access import ChunkSigner as ChunkSigner
-from bleepstore.access import Decision as Decision
-from bleepstore.access import Identity as Identity
-from bleepstore.access import Permission, Scope, Users
+from bleepstore.access import (
+    Accounts,
+    Authentication,
+    Decision,
+    Identity,
+    Permission,
+    Scope,
+    Users,
+)
 from bleepstore.interprocess import task_names
 from bleepstore.metadata import BucketRecord, MetadataEngine, ObjectRecord, UploadRecord
-from bleepstore.objects.body import BodyStream as BodyStream
-from bleepstore.objects.body import IncomingBody, Sender
+from bleepstore.objects.body import BodyStream, IncomingBody, Sender
 from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.store import ObjectStore
 from bleepstore.problems import Problems
@@ -303,7 +301,7 @@ class Services(HashableValue):
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
     """Set when the process begins to wait for its last requests. End endless replies then."""
     disabled_features: frozenset[str] = frozenset()
-    """The built-in features that are disabled, also by an old name, or not installed."""
+    """The built-in features that are disabled or not installed."""
     dialect: Dialect | None = None
     """``None`` in a store with AWS's rules. A cluster can get a dialect while it runs."""
     is_trial: bool = False
@@ -316,11 +314,6 @@ class Services(HashableValue):
     def change_id(self) -> str:
         """The id for the command that makes the change that a request asks for."""
         return self.task + self.new_id()
-
-    @property
-    def gateway(self) -> ObjectStore | None:
-        """The same as ``objects`` if the backend has native layout. Plugins of API version 1 use it."""
-        return self.objects if self.storage.capabilities.shared else None
 
     def report(self, task: str, text: str, progress: float | None = None) -> None:
         """Set the state of a background task, in one line, for ``bleepstore admin``."""

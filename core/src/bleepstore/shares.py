@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from operator import itemgetter
-from typing import Any, Generic, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from bleepstore.fairness.holders import ACCOUNT, USER, Holder, HolderRota, current_holder
 
@@ -23,31 +23,6 @@ __all__ = ["ACCOUNT", "SharedThreads", "Slots"]
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
-
-
-class Rota(Generic[_T]):
-    """Decides whose waiting item gets the next slot, by account only. The caller waits and locks."""
-
-    def __init__(self, count: int, spare: int = 0) -> None:
-        self._rota = HolderRota[_T](count, spare)
-
-    def add(self, account: str, item: _T) -> None:
-        self._rota.add((account, ""), item)
-
-    def take(self) -> tuple[str, _T] | None:
-        """Give a slot to the next item. ``None`` if none waits, or none may have a slot now."""
-        turn = self._rota.take()
-        return None if turn is None else (turn[0][0], turn[1])
-
-    def give_back(self, account: str) -> None:
-        self._rota.give_back((account, ""))
-
-    def remove(self, account: str, item: _T) -> None:
-        """Remove an item if it still waits."""
-        self._rota.remove((account, ""), item)
-
-    def waiting(self) -> list[_T]:
-        return self._rota.waiting()
 
 
 class Slots:

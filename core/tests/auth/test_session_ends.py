@@ -4,11 +4,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from bleepstore.access import Identity, User, UserKey
+from bleepstore.access import Authentication, Identity, User, UserKey
 from bleepstore.auth.signatures.signers import find_signer, is_current, renewed_identity
 from bleepstore.auth.users.session_tokens import Claims, issue, token_key
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Authentication, Exchange
+from bleepstore.exchange import Exchange
 from bleepstore.secret import Secret
 from bleepstore.settings import ServerSettings, Settings
 

@@ -2,14 +2,13 @@
 
 import json
 import typing
-from dataclasses import astuple, fields
 from pathlib import Path
 
 import pytest
 from bleepstore.config.loader import disabled_plugins, find_file
 from bleepstore.config.tree import SettingsTree
 from bleepstore.secret import Secret
-from bleepstore.settings import ConfigError, EventSettings, GroupSettings, IamUserSettings
+from bleepstore.settings import ConfigError, GroupSettings, IamUserSettings
 
 
 def test_command_line_wins_over_environment_over_file_over_default(load_text):
@@ -240,34 +239,3 @@ def test_minio_region_variable_has_lower_priority_than_the_file(load_text):
     both = {"MINIO_SITE_REGION": "eu-west-2", "MINIO_REGION": "eu-west-1"}
     assert load_text(environ=both).settings.server.region == "eu-west-2"
     assert load_text("server: {region: eu-west-3}", environ=both).settings.server.region == "eu-west-3"
-
-
-@pytest.mark.parametrize(
-    ("text", "environ"),
-    [
-        ("events: {most: 5}", {}),
-        ("events: {backlog: 5, most: 5}", {}),
-        ("events: {backlog: 9}", {"BLEEPSTORE_EVENTS_MOST": "5"}),
-        ("events: {most: 9}", {"BLEEPSTORE_EVENTS_BACKLOG": "5"}),
-        ("", {"BLEEPSTORE_EVENTS_MOST": "9", "BLEEPSTORE_EVENTS_BACKLOG": "5"}),
-    ],
-)
-def test_renamed_setting_is_read_by_both_names(load_text, text, environ):
-    loaded = load_text(text, environ=environ)
-    assert loaded.warnings == ()
-    assert loaded.settings.events == EventSettings(most=5) == EventSettings(backlog=5)
-    assert loaded.settings.events.most == 5
-
-
-@pytest.mark.parametrize("text", ["events: {backlog: 5, most: 9}", "events: {most: 9, backlog: 5}"])
-def test_renamed_setting_with_two_values_has_the_new_one_and_a_warning(load_text, text):
-    loaded = load_text(text)
-    assert loaded.settings.events.backlog == 5
-    (warning,) = loaded.warnings
-    assert warning.startswith("c.yaml:1: events.most: ")
-    assert "ignored" in warning
-    assert "events.backlog" in warning
-
-
-def test_defaults_of_events_are_those_of_its_fields():
-    assert astuple(EventSettings()) == tuple(item.default for item in fields(EventSettings))

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from bleepstore.errors import S3Error
 from bleepstore.events import SERVER, Origin
-from bleepstore.metadata import Deleted, ObjectRecord, Reason, Refused
+from bleepstore.metadata import ObjectRecord, Reason, Refused
 from bleepstore.metadata.commands import DeleteObject, FollowEvents, PutBucketDocument, SetQuota
 from bleepstore.metadata.default_retention import GOVERNANCE, OBJECT_LOCK
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
@@ -16,7 +16,6 @@ from bleepstore.objects.encryption.keyring import Keyring
 from bleepstore.objects.encryption.object_keys import ObjectKeys
 from bleepstore.objects.encryption.root_keys import new_key
 from bleepstore.objects.local import LocalObjects
-from bleepstore.objects.store import ObjectStore
 from bleepstore.secret import Secret
 from bleepstore.settings import EncryptionSettings
 from bleepstore.sqlite.engine import SqliteEngine
@@ -138,24 +137,14 @@ async def test_put_makes_a_version_with_the_default_retention(store, bucket, obj
     assert lock.mode == GOVERNANCE
 
 
-async def test_delete_returns_whether_the_object_existed(store, bucket, objects):
+async def test_remove_returns_whether_the_object_existed(store, bucket, objects):
     await store.put(bucket, "key")
 
-    first = await objects.delete(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
-    second = await objects.delete(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
+    first = await objects.remove(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
+    second = await objects.remove(bucket, DeleteObject(**store.stamp(), bucket=bucket.id, key="key"))
 
-    assert first is True
-    assert second is False
-
-
-async def test_store_that_implements_delete_can_remove():
-    async def delete(self: Any, bucket: Any, command: Any) -> bool:
-        return command == "existing"
-
-    methods = {**dict.fromkeys(ObjectStore.__abstractmethods__), "delete": delete}
-    earlier: Any = type("EarlierStore", (ObjectStore,), methods)(None, None)
-    assert await earlier.remove(None, "existing") == Deleted(was_there=True)
-    assert await earlier.remove(None, "missing") == Deleted(was_there=False)
+    assert first.was_there
+    assert not second.was_there
 
 
 async def test_put_that_began_before_a_new_default_encryption_does_not_hide_it(store, bucket, objects):

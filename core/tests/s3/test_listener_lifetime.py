@@ -3,10 +3,10 @@
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.access import Identity
+from bleepstore.access import Authentication, Identity
 from bleepstore.auth.signatures.canonical import ALGORITHM
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Authentication, Exchange
+from bleepstore.exchange import Exchange
 from bleepstore.s3.listeners import bucket_listener
 from bleepstore.s3.listeners.bucket_listener import BucketListener
 

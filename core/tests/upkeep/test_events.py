@@ -165,7 +165,7 @@ async def test_sink_that_is_behind_loses_its_oldest_events_and_the_log_counts_th
     await follow(services, good, hanging)
     for number in range(8):
         await store.put(bucket, f"{number}")
-    bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=3)))
+    bounded = replace(services, settings=replace(services.settings, events=EventSettings(backlog=3)))
 
     async with delivering(bounded, hanging, good), asyncio.timeout(60):
         await async_wait_for(lambda: len(good.accepted) == 8)

@@ -7,12 +7,12 @@ from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
-from bleepstore.access import Identity, PolicyText, Session, User, UserKey
+from bleepstore.access import Authentication, Identity, PolicyText, Session, User, UserKey
 from bleepstore.auth.users.accounts import ConfiguredAccounts
 from bleepstore.auth.users.session_tokens import read_token, token_key
 from bleepstore.client.blocking import BlockingClient
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Authentication, Exchange
+from bleepstore.exchange import Exchange
 from bleepstore.http.dates import iso_time, parse_iso_time
 from bleepstore.secret import Secret
 from bleepstore.settings import Settings

@@ -85,7 +85,7 @@ def test_restart_repeats_no_messages_that_were_delivered_ahead_of_another_accoun
 
 
 def test_flood_during_an_outage_drops_only_its_own_events(server, webhook, start):
-    server.settings |= {"events": {"most": 100}, "upkeep": {"interval": 1}}
+    server.settings |= {"events": {"backlog": 100}, "upkeep": {"interval": 1}}
     webhook.answer = lambda bucket, key: 503
     second = start()
     level = server.rows("SELECT feature_level FROM state")

@@ -28,7 +28,7 @@ def test_shares_begin_when_the_last_node_is_upgraded(tmp_path, webhook):
     target = {"type": "webhook", "url": f"http://127.0.0.1:{webhook.server_port}/"}
     settings = {
         "notifications": {"targets": {"jobs": target}},
-        "events": {"most": 10},
+        "events": {"backlog": 10},
         "upkeep": {"interval": 1},
     }
     with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")], **settings) as nodes:

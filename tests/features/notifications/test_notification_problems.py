@@ -76,7 +76,7 @@ def test_skipped_event_stays_until_acknowledged_and_appears_again(server, webhoo
 @pytest.mark.parametrize("accounts", [1, 2])
 def test_dropped_events_are_a_loss(server, webhook, start, accounts):
     """With two accounts, events are dropped by shares."""
-    start(events={"most": 4}, upkeep={"interval": 1})
+    start(events={"backlog": 4}, upkeep={"interval": 1})
     second = server.client(SECOND)
     follow(second, versioned_bucket(second, "noisy"))
     webhook.answer = lambda bucket, key: 503

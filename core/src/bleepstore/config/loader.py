@@ -272,7 +272,7 @@ def _configuration(
         around = (at[:length] for length in range(len(at), 0, -1))
         if (key := next((one for one in around if one in raw), None)) is None:
             return dotted(at)
-        place = raw[key].place  # it has the old name of a setting, if that was written
+        place = raw[key].place
         return replace(place, at=(*place.at, *at[len(key) :])).with_file()
 
     with_source = partial(_with_source, raw=raw, kinds=tree.leaves)
@@ -348,7 +348,7 @@ def _take_environment(
     """Read the ``BLEEPSTORE_*`` variables. Returns warnings about unknown ones."""
     # ``a.b_c`` and ``a_b.c`` have the same variable. The last one gets it, so that no setting that BleepStore
     # adds takes the variable of a third party.
-    paths = tree.old_names | {at: at for at in sorted(tree.leaves, key=tree.is_of_third_party)}
+    paths = {at: at for at in sorted(tree.leaves, key=tree.is_of_third_party)}
     names = {PREFIX + "_".join(name).upper(): at for name, at in paths.items()}
     others = (TEST_PREFIX, *("_".join((*at, "")).upper() for at in tree.absent))
     read = {name: at for name, at in names.items() if at not in tree.unread}

@@ -9,14 +9,13 @@ import json
 import re
 import types
 import typing
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import Field, is_dataclass
 from operator import attrgetter
 from typing import Any
 
 from bleepstore.config.parsing.expansion import REFERENCE
 from bleepstore.notifications import TargetSpec
-from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.secret import Secret
 from bleepstore.settings import (
     BucketSettings,
@@ -58,11 +57,6 @@ def _entries(shape: Any, at: str, sections: Mapping[str, type]) -> Iterator[Entr
         parent, _, name = path.rpartition(".")
         if parent == at:
             yield name, section, None
-
-
-def _old_names(path: str, sections: Collection[str]) -> list[str]:
-    """The names that earlier releases had for a setting, unless a plugin has taken its section."""
-    return [old[-1] for old, new in OLD_NAMES.items() if ".".join(new) == path and old[0] not in sections]
 
 
 def _text(value: Any) -> str:
@@ -114,10 +108,6 @@ def _object(shape: Any, at: str, sections: Mapping[str, type]) -> dict[str, Any]
             if default is not None and not isinstance(default, Secret):
                 schema["default"] = plain(default)
         properties[name] = {**described, **schema}
-    for name in list(properties):
-        for old in _old_names(f"{at}.{name}", sections):
-            note = {"description": f"The old name of {at}.{name}.", "deprecated": True}
-            properties[old] = properties[name] | note
     if at in ("storage", "metadata"):
         # The file can have sections of backends that are not installed here, for other servers.
         return {"type": SECTION, "properties": properties}
@@ -211,7 +201,7 @@ def show(settings: Settings) -> str:
         text = _text(_shown(settings, path))
         # A value that starts with ${ is escaped, so that the output can be read again.
         text = re.sub(r'(^|[ \[])"\$\{', r'\1"$${', text)
-        yield from (f"{key}: {text}" for key in (name, *_old_names(path, settings.sections)))
+        yield f"{name}: {text}"
 
     return _yaml(Settings, "", {name: type(section) for name, section in settings.sections.items()}, lines)
 
@@ -224,7 +214,6 @@ def shown_document(settings: Settings, shape: Any = Settings, at: str = "") -> d
         path = f"{at}.{name}".lstrip(".")
         is_section = is_dataclass(kind)
         document[name] = shown_document(settings, kind, path) if is_section else plain(_shown(settings, path))
-        document |= dict.fromkeys(_old_names(path, sections), document[name])
     return document
 
 

@@ -11,7 +11,6 @@ from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.parsing.file import KeyPath, dotted
 from bleepstore.config.parsing.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
-from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.optional.bundled_parts import section_hint
 from bleepstore.optional.own_packages import is_built_in
 from bleepstore.optional.parts import PARTS
@@ -50,7 +49,6 @@ class SettingsTree:
         self.ignored: list[Place] = []
         """The ignored sections that the file has."""
         self._complete = complete
-        self.old_names = {old: new for old, new in OLD_NAMES.items() if old[:1] not in self._plugins}
         self._walk(Settings, ())
         for at, shape in self._plugins.items():
             self._walk(shape, at)
@@ -95,11 +93,6 @@ class SettingsTree:
                 continue
             if inside.at in self.leaves:
                 raw[inside.at] = RawValue(value, inside)
-            elif inside.at in self.old_names:
-                new = self.old_names[inside.at]
-                raw.setdefault(new, RawValue(value, inside))
-                if tree.get(new[-1], value) != value:
-                    inside.warn(f"is ignored, because it is the old name of {dotted(new)}")
             elif inside.at in self._shapes:
                 self.take(value, inside, raw)
             elif inside.at in self.absent:

@@ -6,7 +6,7 @@ ordered by their UTF-8 bytes.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Generic, NamedTuple, TypeVar
 
@@ -28,10 +28,6 @@ class Checksum(Value):
     """The value is in Base64. COMPOSITE values end in ``-N``."""
     type: str = "FULL_OBJECT"
     """FULL_OBJECT or COMPOSITE."""
-
-    def __iter__(self) -> Iterator[str]:
-        """Unpack to ``(algorithm, value)``, which is the checksum that plugins for API version 1 expect."""
-        return iter((self.algorithm, self.value))
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

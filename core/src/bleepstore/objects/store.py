@@ -331,17 +331,9 @@ class ObjectStore(ABC):
             body = ServerBody(pieces, algorithm=algorithm, length=length)
             return await self.receive(body, target, algorithm=algorithm)
 
+    @abstractmethod
     async def remove(self, bucket: BucketRecord, command: DeleteObject) -> Deleted:
-        """Delete an object or one of its versions. Raises Refused, StorageFault.
-
-        Stores implement this method. Those written for an earlier release implement :meth:`delete` instead.
-        """
-        return Deleted(was_there=await self.delete(bucket, command))
-
-    async def delete(self, bucket: BucketRecord, command: DeleteObject) -> bool:
-        """Delete like :meth:`remove`, whose old name this is. Returns whether anything was deleted."""
-        deleted = await self.remove(bucket, command)
-        return deleted.was_there
+        """Delete an object or one of its versions. Raises Refused, StorageFault."""
 
     # --- encryption -----------------------------------------------------------------------------------
 

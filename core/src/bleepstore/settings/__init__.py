@@ -8,9 +8,6 @@ A plugin defines its own section, such as ``storage.local``, in the same way: a 
 :class:`bleepstore.plugin.Context`.
 """
 
-from bleepstore.old_names.renamed_modules import publish_classes
 from bleepstore.settings.definitions import *
 from bleepstore.settings.listeners import *
 from bleepstore.settings.sections import *
-
-publish_classes(__name__)

@@ -239,7 +239,7 @@ class BucketLoggingSettings(HashableValue):
     )
 
 
-@dataclass(slots=True, init=False, eq=False, repr=False)
+@dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class EventSettings(HashableValue):
     """Section ``events``: events that a notification target or a plugin's sink has not accepted yet."""
 
@@ -249,16 +249,6 @@ class EventSettings(HashableValue):
         "Maximum number of undelivered events. If there are more, the oldest are dropped, except for "
         "accounts that use no more than an equal share.",
     )
-
-    def __init__(self, *, keep_days: int = 7, backlog: int = 1_000_000, most: int = -1) -> None:
-        """Accept ``most`` as the old name of ``backlog``."""
-        self.keep_days = keep_days
-        self.backlog = backlog if most < 0 else most
-
-    @property
-    def most(self) -> int:
-        """The old name of ``backlog``."""
-        return self.backlog
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -407,15 +397,6 @@ class GroupSettings(HashableValue):
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
-class ClusterSettings(HashableValue):
-    """Section ``cluster`` of version 1 of the contracts. Today a plugin adds the section."""
-
-    node_id: str = ""
-    bind_addr: str = ""
-    peers: tuple[str, ...] = ()
-
-
-@dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class Settings(HashableValue):
     """The whole configuration. ``sections`` has the plugins' sections, by dotted path (``storage.local``)."""
 
@@ -472,8 +453,3 @@ class Settings(HashableValue):
         if isinstance(value, dict):
             return {name: self.shown(item) for name, item in value.items()}
         return "***" if isinstance(value, str) and Secret(value) in self.expanded_secrets else value
-
-    @property
-    def cluster(self) -> Any:
-        """Section ``cluster``, which version 1 of the contracts had here."""
-        return self.sections.get("cluster") or ClusterSettings()

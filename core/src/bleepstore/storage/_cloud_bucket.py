@@ -23,7 +23,7 @@ from bleepstore.storage.native import RESERVED, UpstreamObject
 from bleepstore.storage.threads import Calls
 
 SERVED_VERSION = 2
-"""The marker version of a served bucket. Releases up to 0.7 refuse it; they would find no objects there."""
+"""The marker version of a served bucket. Its objects are not below ``BUCKET/``, as in version 1."""
 READ_ONLY = "the cloud bucket is served read-only"
 NOT_ESCAPED = "the gateway would store this key under an escaped name: rename the object in the cloud"
 

@@ -26,8 +26,6 @@ TOGETHER = 64 << 20
 """Bytes that the ranges of all readers may take together, unless ranges would be below :data:`MIN_RANGE`."""
 MIN_RANGE = 256 << 10
 """Smallest range in bytes, if very many readers are open."""
-LEAST = MIN_RANGE
-"""The old name."""
 
 _R = TypeVar("_R", bound="RangeReader")
 

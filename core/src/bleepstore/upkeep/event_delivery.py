@@ -336,6 +336,6 @@ async def drop_surplus_events(
             dropped,
             sink,
             settings.keep_days,
-            settings.most,
+            settings.backlog,
         )
     return dropped

@@ -99,7 +99,7 @@ async def test_oldest_events_of_a_dead_target_are_dropped_and_counted(
     recorder.answer = answer
     for n in range(10):
         await store.put(bucket, f"{n}")
-    bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=3)))
+    bounded = replace(services, settings=replace(services.settings, events=EventSettings(backlog=3)))
     async with delivering(bounded, target):
         await wait_for_empty_backlog(services)
         assert read_states(services)["jobs"].dropped == 7
@@ -184,7 +184,7 @@ async def test_account_within_its_share_keeps_its_old_events(
     if case == "older node":
         monkeypatch.setattr(store.engine, "apply", apply_at_lower_level)
     recorder.answer = lambda _: works.wait()
-    bounded = replace(services, settings=replace(services.settings, events=EventSettings(most=4)))
+    bounded = replace(services, settings=replace(services.settings, events=EventSettings(backlog=4)))
     async with delivering(bounded, target), asyncio.timeout(60):
         await async_wait_for(
             lambda: sum(state.dropped for state in read_states(services).values()) >= 12 - len(kept)

@@ -15,6 +15,3 @@ from bleepstore.metadata.commands.object_commands import *
 from bleepstore.metadata.commands.quota_commands import *
 from bleepstore.metadata.commands.store_commands import *
 from bleepstore.metadata.commands.upload_commands import *
-from bleepstore.old_names.renamed_modules import publish_classes
-
-publish_classes(__name__)

@@ -72,9 +72,6 @@ async def attempts(seconds: float = RETRY_TIMEOUT) -> AsyncIterator[bool]:
     yield True
 
 
-pauses = attempts  # its old name
-
-
 def blob_of(record: ObjectRecord) -> Blob:
     """The blob of an object. Raises BlobMissing if the record has none."""
     if record.blob is None:

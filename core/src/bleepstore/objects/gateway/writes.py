@@ -107,8 +107,6 @@ MIN_POLL_INTERVAL = 0.5
 """Seconds before the first background attempt to find out the result of a write."""
 MAX_POLL_INTERVAL = 30.0
 """The longest pause between two such attempts."""
-FIRST_POLL_INTERVAL = MIN_POLL_INTERVAL  # its old name
-LONGEST_POLL_INTERVAL = MAX_POLL_INTERVAL  # its old name
 HEAD_START = 1000
 """For this many milliseconds, a read leaves an intent to its writer, which usually is about to commit."""
 MAX_RESERVE_TIME = 45_000

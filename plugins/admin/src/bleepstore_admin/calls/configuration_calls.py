@@ -7,7 +7,6 @@ from dataclasses import Field, is_dataclass
 from typing import Any
 
 from bleepstore.admin_calls import Call, CallSpec, Json
-from bleepstore.old_names.renamed_settings import OLD_NAMES
 from bleepstore.settings import default_of, has_default, settable
 
 DEFAULT = "default"
@@ -29,9 +28,6 @@ async def get_configuration(call: Call) -> Json:
         name: {"value": settings.shown(value), "source": settings.sources.get(name) or _source(value, item)}
         for name, value, item in values
     }
-    for old, new in OLD_NAMES.items():
-        if old[0] not in settings.sections:
-            shown[".".join(old)] = shown[".".join(new)]
     return {"settings": dict(sorted(shown.items()))}
 
 

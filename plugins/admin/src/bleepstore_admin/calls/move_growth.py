@@ -58,7 +58,8 @@ class MoveGrowth:
         self._target = target
         self._is_copy = is_copy
         self._existing = existing
-        self._is_rename = source.id == target.id and not is_copy and x.services.gateway is None
+        is_gateway = x.services.storage.capabilities.shared
+        self._is_rename = source.id == target.id and not is_copy and not is_gateway
         self._versioning: dict[int, bytes | None] = {}
         self._usages: list[Usage] = []
         self.quotas: dict[int, QuotaGrowth] = {}

@@ -7,7 +7,7 @@ from typing import Any, Protocol, TypeAlias
 
 Record: TypeAlias = "dict[str, Any]"
 """An item of ``Records`` in the messages of S3: ``{"eventName": "ObjectCreated:Put", "s3": {...}, ...}``."""
-MAX_WAIT = LONGEST_REQUEST = 5.0  # with its old name
+MAX_WAIT = 5.0
 """Seconds for which the server may wait before it answers."""
 
 

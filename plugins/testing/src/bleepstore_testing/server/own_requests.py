@@ -19,17 +19,12 @@ from urllib.parse import urlsplit
 from bleepstore.client.signed_client import Client
 from bleepstore.client.transport import UNREACHABLE, ClientError, Reply, Request, Transport
 from bleepstore.secret import Secret
-from bleepstore.terminal import CommandFailed
 
 OWN = {"x-bleepstore-rehearsal": "own"}
 TIMEOUT = 60.0
 """Seconds that the server may take for a reply."""
 
 T = TypeVar("T")
-
-
-class NoAnswer(CommandFailed, RuntimeError):
-    """The server does not answer. Programs for release 0.3 catch CommandFailed, later ones RuntimeError."""
 
 
 class OwnClient:

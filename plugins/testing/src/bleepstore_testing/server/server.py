@@ -302,17 +302,14 @@ class Server(Rehearsing):
         self, method: str, bucket: str, query: Mapping[str, str] | None = None, body: bytes = b""
     ) -> str:
         """Return the body of the response. For DELETE, a 404 is not an error."""
-        from bleepstore.client.transport import UNREACHABLE, ClientError
-
-        from bleepstore_testing.server.own_requests import NoAnswer
+        from bleepstore.client.transport import ClientError
 
         try:
             return self._client.request(method, f"/{bucket}", query, body).decode()
         except ClientError as error:
             if error.status == 404 and method == "DELETE":
                 return ""
-            kind = NoAnswer if error.code == UNREACHABLE else RuntimeError
-            raise kind(f"{method} /{bucket}: {error.status} {error}") from None
+            raise RuntimeError(f"{method} /{bucket}: {error.status} {error}") from None
 
 
 def _remove_folder(folder: str) -> None:

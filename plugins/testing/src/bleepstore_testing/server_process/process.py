@@ -80,7 +80,7 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
     shared_counts.plugin.file = Path(folder, COUNTS)
     running = ExitStack()
     running.callback(shared_counts.plugin.close)
-    # No older release will open this store, so the warning about its feature level would only be noise.
+    # This store is deleted after the tests, so the warning about its feature level would only be noise.
     logging.getLogger("bleepstore.sqlite").addFilter(lambda record: record.module != "feature_levels")
 
     try:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import hashlib
 import tracemalloc
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, ClassVar, TypeVar, cast
+from collections.abc import Iterator, Mapping, Sequence
+from typing import ClassVar
 
 import pytest
 from bleepstore.storage import Blob, StagedBlob, StorageBackend, Target, Unsupported
@@ -25,18 +24,6 @@ HEADERS: Mapping[str, str] = {
     "expires": "Wed, 21 Oct 2099 07:28:00 GMT",
 }
 """All system headers of an S3 object, with values that a backend could easily change by mistake."""
-
-Call = TypeVar("Call", bound=Callable[..., Any])
-
-
-def _without_name(call: Call) -> Call:
-    """Ignore a blob's name among the arguments: in version 1 of the contracts, callers passed one."""
-
-    @functools.wraps(call)
-    def called(*args: Any, **values: Any) -> Any:
-        return call(*(value for value in args if not isinstance(value, str)), **values)
-
-    return cast(Call, called)
 
 
 class CloudKit(StorageKit):
@@ -107,20 +94,17 @@ class CloudKit(StorageKit):
         await staged.settle()
         return blob
 
-    @_without_name
     async def put_target(self, native: NativeBackend, target: Target, *pieces: bytes) -> Blob:
         """Write an object."""
         staged = await native.stage(new_name(), size=sum(map(len, pieces)), target=target)
         return await self.write(staged, *pieces)
 
-    @_without_name
     async def begin(self, native: NativeBackend, target: Target | None = None) -> NativeUpload:
         """Begin a multipart upload."""
         name = new_name()
         target = target or self.target()
         return NativeUpload(name=name, handle=await native.begin_upload(name, target), target=target)
 
-    @_without_name
     async def put_part(
         self, native: NativeBackend, upload: NativeUpload, number: int, data: bytes
     ) -> NativePart:

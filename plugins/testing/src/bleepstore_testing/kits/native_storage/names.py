@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from bleepstore_testing.kits.native_storage.cloud import BUCKET, CloudKit, is_folder_of, unless_refused
 from bleepstore_testing.kits.storage import new_name, patient
 
-MAX_KEY_BYTES = LONGEST = 1024  # with its old name
+MAX_KEY_BYTES = 1024
 """Longest key of S3 in bytes of UTF-8."""
 PATHS = (
     *(".", "..", "...", "./a", "../a", "a/.", "a/..", "a/../b", "a/./b", ".a", "a.", "a..", "a./b"),

@@ -22,7 +22,7 @@ Client = Any
 
 CONNECT = 10.0
 """Timeout for connecting, in seconds."""
-MAX_LOCK_WAIT = MOST_LOCKED = 60.0  # with its old name
+MAX_LOCK_WAIT = 60.0
 """Maximum wait for the end of an object lock, in seconds."""
 FEW = 20
 """Up to this number, objects are deleted one by one."""

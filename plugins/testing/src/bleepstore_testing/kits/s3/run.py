@@ -38,7 +38,7 @@ TEST_TIMEOUT = 120.0
 """Timeout for one test, in seconds."""
 SILENT = 5
 """After this number of tests in a row without an answer, the run checks whether the server is still there."""
-MAX_REASON = LONGEST = 240  # with its old name
+MAX_REASON = 240
 """Maximum length of a reason, in characters."""
 ASKED = 10.0
 """Timeout for this check, in seconds."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable, Collection, Iterator
+from collections.abc import AsyncIterator, Callable, Collection
 from typing import ClassVar, TypeAlias
 
 import pytest
@@ -93,11 +93,6 @@ class StorageKit(ReadingTests):
         yield storage
         await storage.stop()
 
-    @pytest.fixture
-    def names(self) -> Iterator[str]:
-        """New names of blobs, for tests written for version 1 of the contracts."""
-        return iter(new_name, "")
-
     @contextlib.asynccontextmanager
     async def reopened(
         self, make_backend: StorageFactory, storage: StorageBackend
@@ -132,9 +127,7 @@ class StorageKit(ReadingTests):
     async def put(
         self, storage: StorageBackend, *pieces: bytes, name: str | None = None, key: str | None = None
     ) -> Blob:
-        """Write and publish a blob, as the core does. The name may also be the first of ``pieces``."""
-        if pieces and isinstance(pieces[0], str):  # version 1 of the contracts
-            name, *pieces = pieces
+        """Write and publish a blob, as the core does."""
         staged = await self.stage(storage, name=name, key=key, size=sum(map(len, pieces)))
         try:
             for piece in pieces:

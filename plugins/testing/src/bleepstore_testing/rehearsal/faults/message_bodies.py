@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Callable
 from dataclasses import replace
 
-from bleepstore.exchange import BodyStream, Exchange, Reply
+from bleepstore.exchange import Exchange, Reply
 from bleepstore.http.bodies.forms import FormFile
 from bleepstore.http.bodies.request_body import RequestBody
 from bleepstore.http.connections.cycle import RequestCycle
+from bleepstore.objects.body import BodyStream
 from bleepstore.s3.entry import STATUSES_WITHOUT_BODY
 
 Filter = Callable[[AsyncIterator[bytes]], AsyncIterator[bytes]]
