@@ -1,8 +1,7 @@
-r"""The stored form of a bucket policy that has one ``Sid`` several times.
+r"""Reads the form in which releases 0.6 to 0.8 stored a bucket policy that has one ``Sid`` several times.
 
-Release 0.5 and earlier ones cannot read such a policy, and would refuse each request for its bucket. So each
-repetition is stored with a number: ``"Read"`` becomes ``"Read\u0020\u00282)"``, which they read as
-``Read (2)``. No JSON writer escapes these two characters, so the original bytes can be restored.
+Each repetition has a number: ``"Read"`` is stored as ``"Read\u0020\u00282)"``, which is ``Read (2)`` in JSON.
+No JSON writer escapes these two characters, so the original bytes can be restored.
 """
 
 from __future__ import annotations
@@ -16,22 +15,6 @@ _OPEN_STRING = rb'"(?:[^"\\]|\\.)*'
 _NUMBERED = re.compile(rb'(%b)%b[0-9]+\)"' % (_OPEN_STRING, re.escape(_MARK)))
 _MEMBER = re.compile(rb'(%b"?)(?:(\s*:\s*)(%b"))?' % (_OPEN_STRING, _OPEN_STRING))
 """It matches each string, even without its closing quote, so a match never begins inside one."""
-
-
-def with_unique_sids(policy: bytes) -> bytes:
-    """The form in which a valid policy is stored. A policy without a repeated Sid stays unchanged."""
-    taken = {json.loads(member[3]) for member in _MEMBER.finditer(policy) if _is_sid(member)}
-    last_numbers: dict[str, int] = {}
-
-    def numbered(text: bytes) -> bytes:
-        sid = json.loads(text)
-        number = last_numbers.get(sid, 0) + 1
-        while number > 1 and f"{sid} ({number})" in taken:
-            number += 1
-        last_numbers[sid] = number
-        return b'%b%b%d)"' % (text[:-1], _MARK, number) if sid and number > 1 else text
-
-    return _replace_sids(policy, numbered)
 
 
 def with_original_sids(stored: bytes) -> bytes:

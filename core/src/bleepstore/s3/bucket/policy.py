@@ -21,7 +21,7 @@ from bleepstore.xml.shapes import PolicyStatus
 
 class _BucketPolicy(Configuration):
     async def read(self, x: Exchange) -> bytes:
-        """The policy in UTF-8 without a byte order mark, as all releases can read it."""
+        """The policy in UTF-8 without a byte order mark, which is the form in which it is stored."""
         body = await read_body(x, too_long="MalformedPolicy")
         try:
             return decode_text(body).encode()
@@ -58,7 +58,6 @@ async def _check(x: Exchange, body: bytes) -> bytes:
     """
     from bleepstore.auth.policies.bucket_policy import check, no_principal
     from bleepstore.auth.policies.policy_users import Binding, bind, find_users, may_name_users, unbind_others
-    from bleepstore.auth.policies.repeated_sids import with_unique_sids
     from bleepstore.s3.bucket.policy_level import level_document
 
     bucket = x.loaded_bucket
@@ -74,10 +73,9 @@ async def _check(x: Exchange, body: bytes) -> bytes:
             PutIamDocuments(id=x.services.new_id(), at=x.now, documents={marker: b""}, unchanged={})
         )
     await unbind_others(x.services, bucket, await BUCKET_POLICY.stored(x), x.now)
-    stored = with_unique_sids(body)
-    if may_name_users(stored):
-        await bind(x.services, bucket, stored, Binding(users=users), x.now)
-    return stored
+    if may_name_users(body):
+        await bind(x.services, bucket, body, Binding(users=users), x.now)
+    return body
 
 
 BUCKET_POLICY = _BucketPolicy(
