@@ -169,6 +169,3 @@ def test_names_that_release_0_6_recorded_stay_excluded(server, tmp_path):
     start(server, "private", "!.snap")
     server.code = {}
     assert start(server) == [PUBLIC]
-    start(server, "!private")
-    # The commands of 0.6 refuse a record with this entry.
-    assert "!private" not in (server.data / "served-folders.json").read_text()

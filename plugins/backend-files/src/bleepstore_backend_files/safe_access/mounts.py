@@ -20,7 +20,6 @@ from bleepstore.storage import NotMounted, ReadOnly, StoreMismatch
 from bleepstore.storage.disk_files import sync_folder, write_file
 from bleepstore.storage.native import RESERVED
 
-from bleepstore_backend_files.exclusion import LIFT, lifts_default
 from bleepstore_backend_files.names import BUCKET_NAME, Segments
 from bleepstore_backend_files.root import Root
 from bleepstore_backend_files.safe_access.folder_identity import FolderIdentity
@@ -140,10 +139,7 @@ class Mounts:
         return True
 
     def _settings(self) -> dict[str, object]:
-        # The commands of release 0.6 refuse a record in which !NAME lifts no default.
-        exclude = [
-            entry for entry in self._root.exclude if not entry.startswith(LIFT) or lifts_default(entry)
-        ]
+        exclude = list(self._root.exclude)
         # With this list, later starts can tell a !NAME that has done its job from a misspelled one.
         lifted = sorted(self._record.ever_excluded().difference(exclude))
         return {
