@@ -29,6 +29,7 @@ def test_owner_is_an_access_key_or_a_user_id(load_text, setting, entry):
     [
         ("tennant/photos", "access_key or user_id 'tennant'"),
         ("/photos", "expected BUCKET or OWNER/BUCKET"),
+        ("photo*", "'photo*' is not a valid bucket name"),
         ("tenant/", "'' is not a valid bucket name"),
         ("tenant/photo*", "'photo*' is not a valid bucket name"),
     ],
@@ -50,10 +51,10 @@ def test_only_sources_can_name_all_buckets_of_an_account(load_text, setting):
             load_text(text)
 
 
-def test_invalid_name_in_sources_of_replication_is_only_a_warning(load_text):
-    (warning,) = load_text(REPLICATION % "*").warnings
-    assert "OWNER/*" in warning
-    assert "ignored" in warning
+@pytest.mark.parametrize("setting", LISTS)
+def test_star_without_an_owner_is_refused_in_sources(load_text, setting):
+    with pytest.raises(ConfigError, match=r"write OWNER/\*"):
+        load_text(LISTS[setting] % "*")
 
 
 def test_bucket_with_two_owners_is_refused(load_text):

@@ -46,16 +46,15 @@ def test_target_has_the_settings_of_its_type(load_text, choices):
     assert targets["doctor"].format == "minio"
 
 
-def test_setting_sources_of_a_plugin_keeps_its_meaning(load_text, choices):
+def test_plugin_that_redefines_a_setting_of_all_targets_is_refused(load_text, choices):
     @dataclass(frozen=True, slots=True, kw_only=True)
     class Section:
         sources: str = setting("")
 
     more = replace(choices, targets={"pager": replace(PAGER, section=Section)})
-    text = "notifications: {targets: {doctor: {type: pager, sources: Ward 7}}}"
-    target = load_text(text, more=more).settings.notifications.targets["doctor"]
-    assert target.options.sources == "Ward 7"
-    assert target.sources == ()
+    text = "notifications: {targets: {doctor: {type: pager, sources: ward}}}"
+    with pytest.raises(ConfigError, match=r"doctor\.type: .*'pager' defines the setting sources"):
+        load_text(text, more=more)
 
 
 def test_shown_settings_contain_no_secret_of_a_target(load_text):

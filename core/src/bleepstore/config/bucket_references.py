@@ -21,8 +21,6 @@ class BucketReferences(NamedTuple):
 
     at: KeyPath
     entries: Sequence[str]
-    is_lenient: bool = False
-    """Whether an invalid entry without an owner is only a warning, as earlier releases started with it."""
 
 
 class SectionWithBuckets:
@@ -45,21 +43,14 @@ def bucket_references(settings: Settings) -> Iterator[BucketReferences]:
         yield BucketReferences(("notifications", "targets", name, SOURCES), receiver.sources)
 
 
-def check_bucket_references(settings: Settings, where: Callable[..., str]) -> tuple[str, ...]:
-    """Check all settings that name buckets, and return warnings. Raises ConfigError."""
-    warnings = []
-    for at, entries, is_lenient in bucket_references(settings):
+def check_bucket_references(settings: Settings, where: Callable[..., str]) -> None:
+    """Check all settings that name buckets. Raises ConfigError."""
+    for at, entries in bucket_references(settings):
         is_list = at[-1] == SOURCES and at[0] != "server"
         for n, entry in enumerate(entries):
             source = where(*at, f"[{n}]") if is_list else where(*at)
-            try:
-                check_reference(settings, entry, source, allows_all=is_list)
-            except ConfigError as error:
-                if not is_lenient or "/" in entry:
-                    raise
-                warnings.append(f"{error}; it is ignored")
+            check_reference(settings, entry, source, allows_all=is_list)
     check_buckets(settings, lambda n: where("buckets", f"[{n}]"))
-    return tuple(warnings)
 
 
 def check_buckets(settings: Settings, source: Callable[[int], str]) -> None:

@@ -290,7 +290,7 @@ def _configuration(
         check_settings(settings, where)
     except ConfigError as error:
         raise _with_cause(error, warnings) from None
-    warnings += check_bucket_references(settings, where)
+    check_bucket_references(settings, where)
     if ("storage", "backend") not in raw:
         warnings += _unused_backends(settings, written, where)
     if choices.unmet_features or "local" in settings.plugins.disabled:

@@ -74,11 +74,15 @@ def _target(
             return None
         hint = nearest(kind, known) or f"; {types}"
         raise place.inside("type").error(f"no plugin provides {kind!r}{hint}")
-    check_keys(options, [*COMMON, *(item.name for item in fields(spec.section))], place)
-    # A plugin for an earlier release may have a setting ``sources`` of its own.
-    shared = set(COMMON) - ({"sources"} & {item.name for item in fields(spec.section)})
-    common = {key: value for key, value in options.items() if key in shared}
-    own = {key: value for key, value in options.items() if key not in shared}
+    own_names = [item.name for item in fields(spec.section)]
+    if clashes := [name for name in own_names if name in COMMON]:
+        raise place.inside("type").error(
+            f"the plugin for {kind!r} defines the setting {clashes[0]}, which all targets have already: "
+            "rename it in the plugin"
+        )
+    check_keys(options, [*COMMON, *own_names], place)
+    common = {key: value for key, value in options.items() if key in COMMON}
+    own = {key: value for key, value in options.items() if key not in COMMON}
     section = read_section(own, spec.section, place)
     target: TargetSettings = read_section(
         common, TargetSettings, place, name=name, options=section, spec=spec

@@ -141,7 +141,7 @@ async def warn_of_keys(services: Services, *, key_file: bool) -> None:
 
 async def _warn_of_owners(services: Services) -> None:
     """Log the buckets that have a name in ``sources`` or ``server.websites``, but another owner."""
-    for at, entries, _ in bucket_references.bucket_references(services.settings):
+    for at, entries in bucket_references.bucket_references(services.settings):
         for entry in entries:
             bucket = await services.metadata.bucket(NamedBucket.parse(entry).name)
             if bucket is not None:

@@ -102,7 +102,7 @@ class ReplicationSettings(SectionWithBuckets):
 
     def bucket_references(self) -> Iterator[BucketReferences]:
         for name, target in self.targets.items():
-            yield BucketReferences((SECTION, "targets", name, SOURCES), target.sources, is_lenient=True)
+            yield BucketReferences((SECTION, "targets", name, SOURCES), target.sources)
 
 
 def replication_settings(settings: Settings) -> ReplicationSettings:
