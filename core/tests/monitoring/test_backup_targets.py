@@ -120,7 +120,7 @@ def test_node_that_takes_over_has_time_for_its_first_run():
     assert problems(node(name="a"), NodeStatus(node="b", answers=False, problems=[silence])) == [silence]
 
 
-def test_problem_that_a_node_repeats_for_earlier_releases_is_listed_once():
+def test_problem_that_a_node_repeats_in_its_status_is_listed_once():
     status = node(failed(1))
     repeated = [replace(problem, state=JUDGED) for problem in problems(status)]
     assert problems(replace(status, problems=repeated)) == problems(status)

@@ -128,6 +128,22 @@ async def test_node_is_worse_only_if_another_serves_more(services, own, other, e
         assert list(monitor.worse_than_others()) == expected
 
 
+async def test_unexpected_error_of_the_storage_check_is_reported(services):
+    class Faulty(MemoryBackend):
+        async def check(self):
+            raise KeyError("client")
+
+    services.storage = Faulty()
+    monitor = ProblemMonitor(services, [])
+    try:
+        (problem,) = (await monitor.own_status()).problems
+    finally:
+        await monitor.close()
+
+    assert problem.kind == "check-failed"
+    assert "KeyError" in problem.text
+
+
 async def test_idle_gateway_asks_its_upstream_only_with_a_reason(services):
     faults = [Unavailable("no route")]
 

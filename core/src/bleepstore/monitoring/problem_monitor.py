@@ -21,7 +21,7 @@ from bleepstore.interprocess.shared_memory import SharedMemory
 from bleepstore.interprocess.status_files import BACKUP_RUNS, SCRUBBED
 from bleepstore.metadata import MetadataBusy, MetadataEngine, MetadataUnavailable
 from bleepstore.monitoring.replaced_code import find_replaced_code, is_replaced
-from bleepstore.monitoring.shared_status import ASKED, FAILED, JUDGED, SharedStatus, shortened
+from bleepstore.monitoring.shared_status import ASKED, FAILED, SharedStatus, shortened
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import BACKED_UP, BackupRun, NodeStatus, Problem
 from bleepstore.storage import DiskStatus, NotMounted, StorageBackend, StorageFault, StoreMismatch
@@ -83,8 +83,6 @@ class ProblemMonitor:
         """When each problem of this node was first reported, by id."""
         self._logged: dict[tuple[str, str], Problem] = {}
         """The problems of the last round, by node and id."""
-        self._of_backups: Sequence[Problem] = ()
-        """The problems that the last round has found in the backups of this node."""
 
     async def close(self) -> None:
         await cancel_all(self._running.values())
@@ -152,12 +150,11 @@ class ProblemMonitor:
         else:
             own, answers = await asyncio.gather(self.own_status(), cluster.statuses())
             own, *others = map(self._with_times, cluster.with_shares([own, *answers]))
-        if self._of_backups or any(node.backups or node.backup_schedule for node in (own, *others)):
+        if any(node.backups or node.backup_schedule for node in (own, *others)):
             from bleepstore.monitoring.backup_history import with_backup_problems
 
-            checked, (own, *others) = own.problems, with_backup_problems((own, *others))
+            own, *others = with_backup_problems((own, *others))
             own, *others = (self._with_times(node) if node.answers else node for node in (own, *others))
-            self._of_backups = [replace(one, state=JUDGED) for one in own.problems if one not in checked]
         self._log_changes((own, *others))
         self._shared.write(begun, (own, *others))
         count = sum(len(node.problems) for node in (own, *others))
@@ -191,7 +188,7 @@ class ProblemMonitor:
         sent, failure = SharedMemory.of(services).area(LAST_ALERT).read((0, "")) if alerts else (0, "")
         return NodeStatus(
             node=services.metadata.node,
-            problems=[*shortened(self._with_commands(dated, runs)), *self._of_backups],
+            problems=shortened(self._with_commands(dated, runs)),
             disk_bytes=size,
             disk_free_bytes=free,
             last_backup=max(filter(None, (in_folder, *at_urls)), default=None),
@@ -310,8 +307,6 @@ class ProblemMonitor:
             return (
                 Problem(kind=STORAGE, severity="critical", text=text, remedy=remedy, fails_requests=True),
             )
-        except Exception:  # for example an unrelated method ``check`` in a backend for an earlier release
-            log.debug("cannot query the storage", exc_info=True)
         return ()
 
     def _with_times(self, node: NodeStatus) -> NodeStatus:

@@ -16,8 +16,8 @@ from bleepstore.problems import MORE, NodeStatus, Problem
 ASKED, FAILED = range(2)
 """When a process last asked for a new list, and when a request last failed because of the storage."""
 JUDGED = "judged"
-"""The state of a problem that a node has derived from the backups of all nodes, and repeats in its own
-status. A node of release 0.4 shows it, and later ones derive it themselves."""
+"""The state of a problem that another node has derived from the backups of all nodes, and repeats in its
+status during a rolling upgrade. It is ignored, because each node derives these problems itself."""
 MAX_OF_KIND = 20
 """Maximum number of problems of one kind and node in the list. One more problem counts the others."""
 MAX_CHARACTERS = 2000
