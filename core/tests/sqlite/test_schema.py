@@ -260,7 +260,7 @@ async def test_database_from_before_versions_keeps_its_feature_level_until_versi
     assert level() == 3
     (message,) = caplog.messages
     assert "feature level 3" in message
-    assert "0.2" in message.split()  # the oldest release that can open the store
+    assert "0.8" in message.split()  # the oldest release to which the store can be downgraded
 
 
 async def test_writes_of_an_older_version_are_counted_at_the_next_start(

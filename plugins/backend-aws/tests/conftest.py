@@ -10,7 +10,7 @@ from bleepstore.storage import Blob
 from bleepstore_backend_aws import names, preconditions
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.client import Upstream
-from bleepstore_backend_aws.plugin import AwsSettings
+from bleepstore_backend_aws.settings import AwsSettings
 
 from tests.support.emulators import native_writes
 from tests.support.emulators.aws import BUCKET, KEYS, UPSTREAMS, Endpoint, settings

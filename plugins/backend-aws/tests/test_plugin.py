@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 from bleepstore.testing.plugin_hygiene import PluginHygiene
-from bleepstore_backend_aws.plugin import AwsKmsSettings, AwsSettings
+from bleepstore_backend_aws.settings import AwsKmsSettings, AwsSettings
 
 
 class TestPlugin(PluginHygiene):

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 import pytest
 from azure.storage.blob import BlobServiceClient, ContainerClient
 from bleepstore_backend_azure.backend import AzureBackend
-from bleepstore_backend_azure.plugin import AzureSettings
+from bleepstore_backend_azure.settings import AzureSettings
 
 from tests.support.emulators.azurite import azurite, connection_string
 

@@ -8,7 +8,7 @@ from azure.storage.blob import ExponentialRetry
 from bleepstore.storage import BackendFailed, Unsupported
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.client import connect
-from bleepstore_backend_azure.plugin import AzureSettings
+from bleepstore_backend_azure.settings import AzureSettings
 
 from tests.support.emulators.azurite import KEY, connection_string
 

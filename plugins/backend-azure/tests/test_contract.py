@@ -13,7 +13,7 @@ from bleepstore.testing.plugin_hygiene import PluginHygiene
 from bleepstore.testing.storage import StorageFactory
 from bleepstore_backend_azure import names
 from bleepstore_backend_azure.backend import AzureBackend
-from bleepstore_backend_azure.plugin import AzureSettings
+from bleepstore_backend_azure.settings import AzureSettings
 
 THREADS = 8
 

@@ -24,7 +24,7 @@ from bleepstore.storage import (
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_azure.backend import AzureBackend
 from bleepstore_backend_azure.names import STORE as STORE_MARKER
-from bleepstore_backend_azure.plugin import AzureSettings
+from bleepstore_backend_azure.settings import AzureSettings
 
 from tests.support.emulators.azure_faults import faulty, refused
 from tests.support.emulators.faulty_http import Faults, after, closed_port, cut_off, lost, reset, said, silent

@@ -2,7 +2,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from bleepstore_backend_gcp.backend import GcpBackend
-from bleepstore_backend_gcp.plugin import GcpSettings
+from bleepstore_backend_gcp.settings import GcpSettings
 
 from tests.support.emulators.gcp import BUCKET, fake_gcs
 from tests.support.emulators.gcp_stub import Stub, strict

@@ -14,7 +14,7 @@ from bleepstore.testing.plugin_hygiene import PluginHygiene
 from bleepstore.testing.storage import StorageFactory
 from bleepstore_backend_gcp import names
 from bleepstore_backend_gcp.backend import GcpBackend
-from bleepstore_backend_gcp.plugin import GcpSettings
+from bleepstore_backend_gcp.settings import GcpSettings
 
 from tests.support.emulators.gcp import BUCKET
 

@@ -11,7 +11,7 @@ from bleepstore.storage import BackendFailed, BlobMissing, StoreMismatch, Target
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore_backend_gcp.client import SCOPE, connect
-from bleepstore_backend_gcp.plugin import GcpSettings
+from bleepstore_backend_gcp.settings import GcpSettings
 from google.auth.credentials import AnonymousCredentials
 from google.auth.exceptions import DefaultCredentialsError
 

@@ -68,9 +68,6 @@ def test_list_shows_one_disk_then_both_then_the_missing_one(server, tmp_path):
     (tmp_path / "second").mkdir()
     done = disks(server, "add", "second/", cwd=tmp_path)
     assert "adds no space" in done.stderr
-    _, advice = done.stdout.splitlines()
-    assert "downgrade" in advice
-    assert "drain and forget" in advice
     assert json.loads(disks(server, "list", "--json").stdout)["total"]["size"] == only["size"]
     (tmp_path / "second").rename(tmp_path / "away")
     assert server.stop() == 0

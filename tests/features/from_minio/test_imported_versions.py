@@ -27,7 +27,6 @@ from tests.support.replication import (
     wait_until_sent,
 )
 from tests.support.stored_versions import Command
-from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
@@ -148,24 +147,6 @@ def test_existing_rule_sends_imported_versions_to_a_server_with_own_ids(server, 
         wait_until_sent(source, "source")
         assert listed(server, "foreign", "ETag") == listed(source, "source", "ETag")
         check(source, "source")
-
-
-def test_target_of_release_0_3_is_named_and_gets_the_versions_after_its_upgrade(volume, tmp_path):
-    with (
-        started(tmp_path / "old", code=environment_of(RELEASE, tmp_path / "code")) as old,
-        started(tmp_path / "new", {"far": target(old.url, "copy")}, retry_interval="200ms") as new,
-    ):
-        versioned_bucket(old.s3, "copy", ObjectLockEnabledForBucket=True)
-        import_into(new, volume, "source")
-        put_rules(new.s3, "source", rule("far"))
-        new.s3.put_object(Bucket="source", Key="written")
-        wait_for(lambda: "upgrade the target" in str(new.rows("SELECT error FROM replication_queue")))
-        wait_for(lambda: status(new.s3, "source", "written") == "COMPLETED")
-        old.code = {}
-        old.restart()
-        wait_until_sent(new, "source")
-        assert exact_histories(old.s3, "copy") == exact_histories(new.s3, "source")
-        assert old.rows(LEVEL) == [(13,)]
 
 
 def test_versions_are_noncurrent_since_the_date_of_the_next_one(server, volume):

@@ -7,14 +7,13 @@ from pathlib import Path
 
 import httpx
 import pytest
-from bleepstore.sqlite.feature_levels import oldest_release
 
 from tests.release.releases.checksum_stores import FILE_SIZE, ChecksumStores
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.snapshot_stores import dialect_facts, folder_facts
 from tests.release.releases.store_facts import ask
 from tests.support.commands import run, run_command
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.releases.store_clients import admin, body
 from tests.support.server import ServerProcess
@@ -35,11 +34,12 @@ def get_anonymously(server: ServerProcess, path: str) -> httpx.Response:
 
 
 def test_store_reads_the_same_after_an_upgrade_and_the_way_back(stores, tmp_path):
-    for code in ({}, environment_of(stores.release, tmp_path / "code")):
+    level = feature_level_of(stores.folder / "data/metadata.db")
+    for code in ({}, environment_of(LAST_RELEASE, tmp_path / "code")):
         with stores.serving("data", code=code) as server:
             assert_unchanged(stores.manifest["backups"]["4"], stores.data_facts(server.url), at_least=1000)
     run("scrub", stores.folder / "data")
-    assert oldest_release(feature_level_of(stores.folder / "data/metadata.db")) == "0.6"
+    assert feature_level_of(stores.folder / "data/metadata.db") == level
 
 
 def test_row_that_was_damaged_before_the_upgrade_is_not_served(stores):

@@ -5,12 +5,11 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from bleepstore.sqlite.feature_levels import oldest_release
 
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.feature_facts import bucket_facts, delivered_facts, proxied_client, stored_facts
-from tests.release.releases.feature_store import RELEASE, FeatureStore
-from tests.support.releases.archives import feature_level_of
+from tests.release.releases.feature_store import FeatureStore
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.releases.store_clients import admin
 from tests.support.stored_versions import Command
@@ -19,14 +18,14 @@ from tests.support.waiting import wait_for
 
 @pytest.fixture(params=["upgrade", "backup", "way back"])
 def store(request: pytest.FixtureRequest, tmp_path: Path) -> FeatureStore:
-    """The store, its restored backup, or the store with the code of its release after a run of this one."""
+    """The store, its restored backup, or the store with the last release after a run of this one."""
     store = FeatureStore(tmp_path)
     if request.param == "backup":
         store.restore_backup()
     elif request.param == "way back":
         with store.with_failing_targets():
             pass
-        store.server.code = environment_of(RELEASE, tmp_path / "code")
+        store.server.code = environment_of(LAST_RELEASE, tmp_path / "code")
     return store
 
 
@@ -51,10 +50,6 @@ def test_waiting_events_and_replicas_arrive_and_keep_the_feature_level(store: Fe
     assert {key: len(now[key]) for key in now} == {key: len(before[key]) for key in before}
     assert feature_level_of(store.database) == level
     Command(store.server, "scrub").finish()
-
-
-def test_release_is_named_as_the_oldest_that_opens_its_store(tmp_path: Path) -> None:
-    assert oldest_release(feature_level_of(FeatureStore(tmp_path).database)) == "0.3"
 
 
 def test_encrypted_objects_read_the_same_after_rotation_and_rekey(tmp_path: Path) -> None:

@@ -7,12 +7,10 @@ import shutil
 from pathlib import Path
 
 import pytest
-from bleepstore.sqlite.feature_levels import oldest_release
 
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.snapshot_stores import (
     FILE_SIZE,
-    RELEASE,
     SnapshotStores,
     dialect_facts,
     folder_facts,
@@ -20,7 +18,7 @@ from tests.release.releases.snapshot_stores import (
     without_parts,
 )
 from tests.support.commands import run
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.releases.store_clients import body
 
@@ -31,11 +29,12 @@ def stores(tmp_path: Path) -> SnapshotStores:
 
 
 def test_snapshots_and_forks_read_the_same_after_an_upgrade_and_the_way_back(stores, tmp_path):
-    for code in ({}, environment_of(RELEASE, tmp_path / "code")):
+    level = feature_level_of(stores.folder / "data/metadata.db")
+    for code in ({}, environment_of(LAST_RELEASE, tmp_path / "code")):
         with stores.serving("data", code=code) as server:
             assert_unchanged(stores.manifest["backups"][-1], snapshot_facts(server.url), at_least=2000)
     run("scrub", stores.folder / "data")
-    assert oldest_release(feature_level_of(stores.folder / "data/metadata.db")) == "0.5"
+    assert feature_level_of(stores.folder / "data/metadata.db") == level
 
 
 def test_snapshot_is_forked_and_restored_and_a_fork_outlasts_its_source(stores):

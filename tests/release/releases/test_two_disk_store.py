@@ -6,18 +6,16 @@ import json
 from pathlib import Path
 
 import pytest
-from bleepstore.sqlite.feature_levels import oldest_release
 
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.two_disk_store import (
-    RELEASE,
     TwoDiskStore,
     assert_late_objects,
     rights,
     stored_facts,
 )
 from tests.support.commands import run
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
@@ -34,7 +32,6 @@ def assert_reads_the_same(store: TwoDiskStore, server: ServerProcess) -> None:
 
 def test_store_reads_the_same_after_an_upgrade(store: TwoDiskStore) -> None:
     level = feature_level_of(store.data / "metadata.db")
-    assert oldest_release(level) == "0.4"
     assert "disk2" in run("disks", store.data)
     with store.serving(store.data) as server:
         assert_reads_the_same(store, server)
@@ -43,8 +40,8 @@ def test_store_reads_the_same_after_an_upgrade(store: TwoDiskStore) -> None:
     assert feature_level_of(store.data / "metadata.db") == level
 
 
-def test_release_reads_its_store_after_a_start_of_this_one(store: TwoDiskStore, tmp_path: Path) -> None:
-    code = environment_of(RELEASE, tmp_path / "code")
+def test_last_release_reads_the_store_after_a_start_of_this_one(store: TwoDiskStore, tmp_path: Path) -> None:
+    code = environment_of(LAST_RELEASE, tmp_path / "code")
     with store.serving(store.data):
         pass
     with store.serving(store.data, code) as server:

@@ -131,6 +131,3 @@ def rule_of(rule: shapes.ReplicationRule) -> ParsedReplicationRule:
 def _is_enabled(switch: Any, *, default: bool = False) -> bool:
     """Whether the ``Status`` of an optional element is ``Enabled``."""
     return default if switch is None else bool(switch.status == ENABLED)
-
-
-Rule = ParsedReplicationRule  # its old name

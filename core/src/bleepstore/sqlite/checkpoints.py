@@ -31,7 +31,7 @@ from bleepstore.storage.disk_files import sync_file
 
 LOG_PAGES = 4000
 """The log is reset after this many pages (16 MiB)."""
-INTERVAL = PAUSE = 0.25  # with its old name
+INTERVAL = 0.25
 """Seconds between two checkpoints, while there are commits: a page that changes often is written to the
 database only once in that time."""
 SHORT = 0.02

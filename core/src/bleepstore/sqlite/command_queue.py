@@ -315,6 +315,3 @@ class CommandQueue:
     def _signal_if_drained(self) -> None:
         if self._ended and not self._pending and not self._under_way:
             self._drained.set()
-
-
-Job = QueuedCommand  # its old name

@@ -67,11 +67,11 @@ ROLE_GATHERING = 2.0
 apply all of them in order."""
 ROLE_WATCH = 1.0
 """Seconds between two checks of the writer and of the path of the database."""
-MIN_REOPEN_DELAY = REOPEN_FIRST = 1.0  # with its old name
+MIN_REOPEN_DELAY = 1.0
 """Minimum seconds between two attempts to replace a writer that has failed."""
-MAX_REOPEN_DELAY = REOPEN_LONGEST = 60.0  # with its old name
+MAX_REOPEN_DELAY = 60.0
 """Maximum seconds between two such attempts."""
-COMMAND_TIMEOUT = COMMAND_PATIENCE = 12.0  # with its old name
+COMMAND_TIMEOUT = 12.0
 """Timeout of a command in seconds, if the writer does not answer. Longer than the writer waits for a lock."""
 NO_WRITER = "the process with the writer role does not answer"
 UNREACHABLE = (

@@ -66,6 +66,3 @@ class DatabasePath:
                 log.warning("%s is back in place and accepts writes", self._path)
             else:
                 log.error(fault)
-
-
-Place = DatabasePath  # its old name

@@ -137,7 +137,7 @@ _IS_MARKER = _OBJECT_WIDTH  # in _VERSION and _VERSION_DATA
 _CRC = _OBJECT_WIDTH + 1
 _DATA = _OBJECT_WIDTH + 2
 _DOCUMENT_NAME_BYTES = 200  # an estimate of the memory for one cached name
-MAX_BUCKETS = MOST_BUCKETS = 16_384  # with its old name
+MAX_BUCKETS = 16_384
 """Maximum number of cached buckets. Each user may have a bucket."""
 MAX_BUCKET_BYTES = 16 * 1024 * 1024
 """Maximum size of the ACLs and the names of documents of all cached buckets."""

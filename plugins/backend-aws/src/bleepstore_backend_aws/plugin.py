@@ -9,7 +9,6 @@ from bleepstore.plugin import Context, KeyProviderSpec, StorageSpec, StorageUrl,
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_aws.settings import AwsBackupSettings, AwsGatewaySettings, AwsKmsSettings
-from bleepstore_backend_aws.settings import AwsSettings as AwsSettings
 
 
 def build(context: Context) -> StorageBackend:

@@ -9,7 +9,6 @@ from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_azure.settings import AzureBackupSettings, AzureGatewaySettings
-from bleepstore_backend_azure.settings import AzureSettings as AzureSettings
 
 
 def build(context: Context) -> StorageBackend:

@@ -8,7 +8,6 @@ from bleepstore.plugin import Context, StorageSpec, StorageUrl, hookimpl
 from bleepstore.storage import StorageBackend
 
 from bleepstore_backend_gcp.settings import GcpBackupSettings, GcpGatewaySettings
-from bleepstore_backend_gcp.settings import GcpSettings as GcpSettings
 
 
 def build(context: Context) -> StorageBackend:

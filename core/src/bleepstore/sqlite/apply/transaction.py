@@ -39,7 +39,7 @@ from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.ddl.watch_tables import LAST_NUMBER
 from bleepstore.sqlite.rows import as_blob, load_attributes, unnamed
 
-MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
+MAX_BUCKETS = 10_000
 """Maximum number of buckets whose facts are cached."""
 REFUSED_PREFIX = "dialect/refused_key_prefix"
 """Name of the row in ``notes`` with :attr:`Transaction.refused_key_prefix`."""

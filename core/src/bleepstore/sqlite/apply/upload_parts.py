@@ -51,8 +51,8 @@ from bleepstore.sqlite.rows import (
 
 MAX_NUMBER = 10_000
 """The highest part number that S3 allows."""
-MAX_DELETED_UPLOADS = MOST_UPLOADS = 100  # with its old name
-MAX_DELETED_PARTS = MOST_PARTS = 1000  # with its old name
+MAX_DELETED_UPLOADS = 100
+MAX_DELETED_PARTS = 1000
 """DeleteBucket deletes at most this many uploads and parts at once, because other commands wait for it."""
 
 

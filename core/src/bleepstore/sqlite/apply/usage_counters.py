@@ -19,9 +19,9 @@ from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 
 GAINING = 8
 """If more buckets than this have gains in ``state``, all gains are added to the rows in ``usage``."""
-MAX_BUCKETS = MOST_BUCKETS = 10_000  # with its old name
+MAX_BUCKETS = 10_000
 """Maximum number of buckets whose quotas are cached."""
-MAX_ROWS = MOST_ROWS = 2000  # with its old name
+MAX_ROWS = 2000
 """SetQuota counts the overhead of up to this many versions and uploads. A background task counts the rest."""
 COUNT = """
     SELECT * FROM (SELECT count(*), coalesce(sum(size), 0) FROM

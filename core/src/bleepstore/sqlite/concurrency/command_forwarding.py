@@ -64,7 +64,7 @@ LATE = 0.25
 MARK_TIMEOUT = 1.0
 """Seconds that a worker has to answer a mark. After this timeout newer commands may be applied, and older
 ones that arrive later are refused."""
-MAX_HOLD = LONGEST_HOLD = 1.0  # with its old name
+MAX_HOLD = 1.0
 """Seconds that repeated marks may hold up the writer. If the processors are overloaded, every command is
 late."""
 STOP_TIMEOUT = 5.0

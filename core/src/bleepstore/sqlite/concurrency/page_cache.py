@@ -23,7 +23,7 @@ NOTICEABLE = 0.001
 """Seconds after which a point read is checked for having waited for the disk."""
 TIMES = 100
 """Threads prefetch for this many times as long as the loop has waited."""
-MAX_DELAY = LONGEST = 5.0  # with its old name
+MAX_DELAY = 5.0
 """Threads prefetch for at most this many seconds."""
 THREADS = 16
 

@@ -24,7 +24,7 @@ SMALL_RANGE = 50
 """It replaces ``RANGE`` if the next keys may be below one common prefix."""
 MARKER = ENTRY + len(NO_ATTRIBUTES)
 """Bytes that a quota counts for a delete marker."""
-MAX_ROWS = MOST_ROWS = 50_000  # with its old name
+MAX_ROWS = 50_000
 """Rows of each table that are read for one page of a listing."""
 TABLES = ("current", "history", "write_times", "replicas", "annotations")
 """The tables by which :func:`changed_keys` decides."""

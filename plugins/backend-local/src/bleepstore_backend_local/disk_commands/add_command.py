@@ -26,7 +26,6 @@ from bleepstore_backend_local.disk_commands.store_disks import (
     root_of,
 )
 from bleepstore_backend_local.disks.disk_mark import MARK
-from bleepstore_backend_local.disks.list_changes import identity
 from bleepstore_backend_local.disks.store_settings import disk_timeout
 from bleepstore_backend_local.disks.timed_calls import TIMEOUT, in_time
 
@@ -39,8 +38,6 @@ RESULTS = {
     "activated": "is active again, and accepts new files",
     "unchanged": "is already an active disk of this store",
 }
-NEW_FORMAT = "Before a downgrade, drain and forget this disk: older releases may not open the store with it."
-"""A store does not record which release created it, so each store gets this line with its second disk."""
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -62,15 +59,11 @@ def run(options: Namespace) -> int:
             f"{root.parent}: is a backup, which cannot span several disks: specify the data directory"
         )
     with failures(folder):
-        _, earlier_format = identity(root)
         is_new = preview_addition(root, folder, is_node=is_node(options)).change == "added"
         handing_over = _handed_over(folder, root) if is_new else contextlib.nullcontext()
         with handing_over, as_owner(root), claimed_by_command(root / LOCK):
             addition = carry_out_addition(root, folder, is_node=is_node(options))
         lines = [_result(options, addition), *_rebuilding(options, root, addition)]
-        _, current_format = identity(root)
-        if current_format > earlier_format:
-            lines.append(NEW_FORMAT)
     warnings = _shared_space(options, root, addition) if is_new else []
     for warning in warnings:
         print_error(warning)

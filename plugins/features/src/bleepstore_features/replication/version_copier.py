@@ -50,9 +50,6 @@ from bleepstore_features.replication.version_changes import CHANGES, VersionChan
 from bleepstore_features.replication.version_upload import Progress, VersionUpload
 from bleepstore_features.replication.witnesses import witnesses_of
 
-ONLY_HEX_IDS = "a version id of 32 hex digits and a time"
-"""Part of the error message with which releases before 0.4 refuse a UUID."""
-NEEDS_UPGRADE = "The target's release cannot store the id of an imported version: upgrade the target to 0.4."
 NEEDS_CUSTOMER_KEY = (
     "The object is encrypted with SSE-C, so the server cannot read it without the client's key."
 )
@@ -138,7 +135,7 @@ class VersionCopier:
             return
         try:
             await self.record(queued, state=state, error=error, reason=reason)
-        except MetadataBusy:  # a node has an older release, or does not answer
+        except MetadataBusy:  # the cluster cannot raise its feature level while a node does not answer
             await self.record(queued, state=state, error=error)
             self._without_reasons_until = monotonic() + LEVEL_INTERVAL
 
@@ -167,8 +164,6 @@ class VersionCopier:
                     destination, rule, queued, record, {replica_protocol.REPLICA: value}
                 )
             except ClientError as error:
-                if replica_protocol.UUID.fullmatch(version) and ONLY_HEX_IDS in error.message:
-                    raise ClientError(error.status, error.code, NEEDS_UPGRADE) from error
                 if error.code != replica_protocol.EXISTS:
                     raise
                 etag = ""
