@@ -224,7 +224,6 @@ async def test_older_database_is_migrated_with_all_its_content(start_engine: Any
 async def test_database_from_before_versions_keeps_its_feature_level_until_versioning_is_turned_on(
     start_engine: Any, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """The older release must still be able to open the database."""
     path = tmp_path / "metadata.db"
     engine = await start_engine()
     store = store_of(engine)

@@ -39,7 +39,7 @@ def new_id(prefix: str) -> str:
 
 
 def record_needs_key_level(entity: Named) -> bool:
-    """Whether it has a key or a policy that releases before feature level 12 cannot read."""
+    """Whether it has a key or a policy that needs feature level 12."""
     if isinstance(entity, PolicyRecord):
         return any(needs_key_level(version.document) for version in entity.versions)
     if isinstance(entity, UserRecord) and any(key.needs_key_level for key in entity.keys):

@@ -6,8 +6,8 @@ other one is searched near it. For a new store, the database is then created in 
 the folder next to the database.
 
 A node of a cluster without ``metadata.raft.path`` uses ``metadata.sqlite.path``, so a single server becomes a
-cluster by a change of the engine alone. Releases up to 0.6 ignored that setting, and their nodes keep the
-database that they have.
+cluster by a change of the engine alone. Nodes that releases up to 0.6 created have their database in the
+data directory or next to the objects, whatever that setting says, and keep it there.
 """
 
 from __future__ import annotations
@@ -162,7 +162,7 @@ def _locate_node(settings: Settings, sqlite_path: Path) -> Settings:
 
 
 def _database_of_earlier_node(settings: Settings, sqlite_path: Path) -> Path | None:
-    """The database of a node in a place where release 0.6 looks for it. Raises ConfigError for several."""
+    """The database of a node in a place where release 0.6 has created it. Raises ConfigError for several."""
     objects = local_objects(settings)
     if settings.data_dir is not None:
         places = [settings.data_dir / DATABASE]
@@ -179,7 +179,7 @@ def _database_of_earlier_node(settings: Settings, sqlite_path: Path) -> Path | N
 
 
 def location_warnings(settings: Settings) -> Iterator[str]:
-    """A warning if a node of an earlier release does not use ``metadata.sqlite.path``."""
+    """A warning if a node has its database elsewhere than at ``metadata.sqlite.path``."""
     sqlite_path = _sqlite_path_of_node(settings)
     database = database_path(settings)
     if sqlite_path is None or database is None:

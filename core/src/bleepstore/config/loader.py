@@ -419,7 +419,7 @@ def _how_to_install(part: Part) -> str:
         version = importlib_metadata.version(part.package)
     except importlib_metadata.PackageNotFoundError:
         return f"{part.name} is not installed: {install_command(part)}"
-    # The first releases of some distributions only reserve the name.
+    # The distribution may be a placeholder that only reserves the name.
     return f"{part.package} {version} does not provide {part.name}: {install_command(part)}"
 
 

@@ -8,7 +8,7 @@ from bleepstore.metadata.commands import AdoptObject, Command, Content
 from bleepstore.metadata.rename_commands import RenameObject
 
 FILE_LEVEL = 22
-"""Older releases would not understand the intents that a crash leaves."""
+"""Feature level of the intents that a crash during a rename leaves."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
@@ -16,7 +16,7 @@ class AdoptFile(AdoptObject):
     """An AdoptObject that keeps the row's seq and parts, and causes no event, if only the token is new."""
 
     level = FILE_LEVEL
-    raises_level = False  # older releases can read the result
+    raises_level = False  # the result is valid at any level
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

@@ -4,7 +4,7 @@ An object numbers its parts from 1 without gaps, and no row keeps the numbers th
 Without a note, GetPart would return another part than the requested one.
 
 A note is the document ``renumbered/UPLOAD`` of the table ``iam``, with the bucket and the key as its body.
-Older releases store and ignore it, so all nodes of a cluster have it at any feature level.
+It needs no feature level, so all nodes of a cluster have it.
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from bleepstore.metadata.commands import Command
 
 SERVED_BUCKET_LEVEL = 23
-"""Older releases would look for the objects below ``BUCKET/``, and delete all rows."""
+"""Code with a lower level would look for the objects below ``BUCKET/``, and delete all rows."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

@@ -16,6 +16,6 @@ class DropEvents(Command):
 
     frees = True
     level = DROP_LEVEL
-    raises_level = False  # older releases can read the result
+    raises_level = False  # the result is valid at any level
 
     seqs: tuple[int, ...]

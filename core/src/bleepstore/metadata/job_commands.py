@@ -24,7 +24,7 @@ class CreateJob(Command):
     request: bytes
 
     def _level(self) -> int:
-        """The feature level. Earlier releases could neither list nor run a job that adds tags."""
+        """The feature level. A job that adds tags needs a higher one."""
         return ADDED_TAGS_LEVEL if b"<Operation><S3AddObjectTagging" in self.request else JOB_LEVEL
 
     level = property(_level)  # see Command.level

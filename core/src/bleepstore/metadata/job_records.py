@@ -41,7 +41,7 @@ MAX_UPLOAD_LINES = 20_000
 WAITING = "Waiting to retry: "
 """These words precede the cause of a temporary error in the ``StatusUpdateReason`` of a job."""
 DRY_RUN = "dry run: "
-"""The beginning of the description of a dry run, in all releases. A description cannot be changed."""
+"""The beginning of the description of a dry run. Stored descriptions cannot be changed."""
 
 KEPT_TIME = 90 * DAY
 """Milliseconds for which a job is kept after its end."""

@@ -37,7 +37,7 @@ class RenameObject(Command):
     """
 
     level = RENAME_LEVEL
-    raises_level = False  # older releases can read the result
+    raises_level = False  # the result is valid at any level
 
     bucket: int
     key: str

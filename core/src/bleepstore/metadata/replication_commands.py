@@ -55,7 +55,7 @@ class RecordAttempt(Command):
 
     is_short = True
     frees = True  # a full disk must not stop the copies
-    raises_level = False  # the rules have raised it, and older releases ignore the reason in an event
+    raises_level = False  # the rules have raised it, and the reason in an event is valid at any level
 
     bucket: int
     key: str
@@ -80,7 +80,7 @@ class RecordAttempt(Command):
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level
-        """The feature level. Older releases do not know ``reason``."""
+        """The feature level, which depends on ``reason``."""
         return REASON_LEVEL if self.reason else REPLICATION_LEVEL
 
 

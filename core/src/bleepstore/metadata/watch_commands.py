@@ -40,7 +40,7 @@ class WatchBucket(Command):
 
     frees = True  # a renewal deletes events
     level = WATCH_LEVEL
-    raises_level = False  # older releases ignore the document and the tables
+    raises_level = False  # the document and the tables are valid at any level
 
     bucket: int
     watcher: str
@@ -70,7 +70,7 @@ class WatchReads(ABC):
 
     @abstractmethod
     async def is_agreed(self) -> bool:
-        """Whether the store has ``WATCH_LEVEL``. A cluster without it may have a node of an older release."""
+        """Whether the store has ``WATCH_LEVEL``. A cluster has it only after all nodes have agreed."""
 
     @abstractmethod
     async def last_number(self, bucket: int, watcher: str) -> int | None:

@@ -56,7 +56,7 @@ def is_service(place: str) -> bool:
 
 def same_disk(run: BackupRun) -> bool | None:
     """Whether a backup is lost with a disk of the store. ``None`` if that is unknown."""
-    # Earlier releases recorded ``False`` for each service, and no file system. They ignored its address.
+    # Runs that releases up to 0.7 recorded have ``False`` for each service, and no ``file_system``.
     if is_service(run.place) and not run.file_system:
         return None
     return run.same_disk
@@ -141,7 +141,7 @@ class BackupHistory:
 
 
 def unrecorded_backup(node: NodeStatus) -> int | None:
-    """The time of the node's last backup if the record lacks it, as with release 0.4 or a full disk."""
+    """The time of the node's last backup if no run is recorded for it, as after a full disk."""
     if node.last_backup is None or is_ahead(node.last_backup):
         return None
     for run in node.backups:

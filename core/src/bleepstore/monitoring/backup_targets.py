@@ -109,7 +109,7 @@ class Target:
         command = self._schedules[self._node_for_remedy()].command
         if others := [node.node for node in self._nodes if node.answers and node.node not in self._schedules]:
             return (
-                "Any node can be assigned this task, so each needs this release and the same `backup` "
+                "Any node can be assigned this task, so each needs the same `backup` "
                 f"section: change {', '.join(sorted(others))}. Until then, run `{command}`."
             )
         return f"Check the server log, and run `{command}`."

@@ -1,7 +1,7 @@
 """Keeps a client's text, such as the key of an object, from acting as markup or as our own words.
 
 The subject and the text of every problem can contain such text, also through the message of an error, and
-plugins and earlier releases do not mark it. So both are plain text wherever they are shown. Only a remedy has
+plugins do not mark it. So both are plain text wherever they are shown. Only a remedy has
 markup: commands in backticks. See "Text of clients" in ``specs/server/problems.md``.
 """
 

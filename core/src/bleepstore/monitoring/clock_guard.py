@@ -1,7 +1,6 @@
 """Pauses expiry after a jump of the clock, so that a wrong date deletes nothing.
 
-The store records the time in a document among those of IAM. So all nodes and all backups have it, and earlier
-releases ignore it::
+The store records the time in a document among those of IAM. So all nodes and all backups have it::
 
     clock    {"time": 1767225600000, "behind": null}
 

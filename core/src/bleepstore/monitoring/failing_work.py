@@ -5,8 +5,6 @@ the problems among them are stored in a document among those of IAM, and the nex
 begins with them. So a restart or a takeover neither hides a problem nor leaves it on the previous node::
 
     problems/failing    [{"problem": {"kind": ..., "since": ...}, "holds": null}]
-
-Earlier releases ignore the document.
 """
 
 from __future__ import annotations

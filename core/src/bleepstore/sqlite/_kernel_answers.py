@@ -76,7 +76,7 @@ def source_keys(database: Path) -> set[str]:
 
 def iam_document(database: Path, name: str) -> bytes | None:
     with _connect(database) as connection:
-        if not _has_table(connection, "iam"):  # the database of an early release
+        if not _has_table(connection, "iam"):  # databases of release 0.1 lack it
             return None
         row = connection.execute("SELECT body FROM iam WHERE name = ?", (name,)).fetchone()
     return None if row is None else row[0]

@@ -1,7 +1,7 @@
 """Makes a database safe to run that is older than the last state of its store.
 
-Call :func:`after_restore` on each such database before a server opens it. Except for a trial, it changes
-only values that earlier releases understand or ignore, so they can open the database too.
+Call :func:`after_restore` on each such database before a server opens it. Except for a trial, it keeps the
+feature level.
 """
 
 from __future__ import annotations
@@ -97,9 +97,8 @@ def after_restore(
 def _jump_ahead(database: sqlite3.Connection, now: int) -> int:
     """Advance the sequence number to at least the time in microseconds, and return it.
 
-    So the numbers of the lost state are usually not used again, and earlier releases, whose sequencer is only
-    this number, usually keep the order of events. The result stays below 2**53, the limit of numbers in
-    JavaScript, until the year 2255.
+    So the numbers of the lost state are usually not used again. The result stays below 2**53, the limit of
+    numbers in JavaScript, until the year 2255.
     """
     row = database.execute("SELECT seq FROM state WHERE seq BETWEEN 0 AND ?", (MAX_SEQ,)).fetchone()
     if row is None:
@@ -128,7 +127,7 @@ def _record_restore(database: sqlite3.Connection, seq: int, now: int) -> int:
 
 
 def _end_sessions_of_users(database: sqlite3.Connection, now: int) -> None:
-    # A session token is valid for only one `seq` of its access key. So this also works in release 0.4.
+    # A session token is valid for only one `seq` of its access key, whenever it was issued.
     if database.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone():
         database.execute("UPDATE iam SET seq = ? WHERE name GLOB ?", (now * 1000, key_document("*")))
 

@@ -60,7 +60,7 @@ def first_damage(database: Path) -> str | None:
     """The first finding of :func:`find_damage` in a file. Raises sqlite3.Error if it cannot be read."""
     try:
         with contextlib.closing(connect(database, read_only=True)) as connection:
-            connection.execute("BEGIN")  # a server of an older release may end the trust in the checksums
+            connection.execute("BEGIN")  # the trust and the rows must be read from one state
             return next(iter(find_damage(connection)), None)
     except UnicodeDecodeError:  # the message of an error quotes damaged text
         return "the schema is malformed"

@@ -1,6 +1,6 @@
 """Reads the data keys of a database, and tells from their checksums which are damaged. It needs no root key.
 
-``PutDataKey`` stores a checksum in ``notes``, where earlier releases ignore it. A key that one of them wrote
+``PutDataKey`` stores a checksum in ``notes``. A key that release 0.4 or an earlier one wrote
 has no checksum or an outdated one. Such a key is tested (``key_tests``), and the result is kept in
 ``status/tested-keys.json`` with the checksum of the form that was tested. This file belongs to one node.
 """
@@ -120,7 +120,7 @@ def judge_keys(
 
 def _compare(keys: Collection[DataKey], checksums: Mapping[str, str]) -> list[State]:
     """Compare keys with their checksums."""
-    # An earlier release adds a key before it wraps others again. So their checksums may be outdated.
+    # A rotation by 0.4 added a key without a checksum, and wrapped the others again. So theirs are outdated.
     last_added = max((at for at, key in enumerate(keys) if key.id not in checksums), default=-1)
     states: list[State] = []
     for at, key in enumerate(keys):

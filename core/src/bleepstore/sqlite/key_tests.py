@@ -1,7 +1,7 @@
 """Tests the data keys that no checksum proves, by using them.
 
 A wrapped key is intact if it can be unwrapped. A key that is stored unwrapped has no tag, so it must decrypt
-the oldest of its blobs. Newer blobs prove nothing, because an earlier release may have used the damaged key.
+the oldest of its blobs. Newer blobs prove nothing, because they may have been written with the damaged key.
 """
 
 from __future__ import annotations

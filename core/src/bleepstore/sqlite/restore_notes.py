@@ -1,7 +1,7 @@
 """The rows of ``notes`` that record when the store was restored, salvaged or taken out of a cluster.
 
 The name of each is ``restored/`` and the ``seq`` at that moment in 16 hex digits. Its value is the time in
-milliseconds since 1970. Only ``after_restore`` writes them, and earlier releases ignore them.
+milliseconds since 1970. Only ``after_restore`` writes them.
 """
 
 _TIME = """SELECT CAST(value AS INTEGER) FROM notes WHERE name >= 'restored/' AND name < {}

@@ -28,7 +28,7 @@ SCHEMA_VERSION = 2
 FEATURE_LEVEL = 23
 """The highest ``level`` of the commands, and of the entries in a cluster's log, that this version knows."""
 FIRST_LEVEL = 4
-"""The level of a new store: release 0.2 can also open it, until a newer feature is used."""
+"""The level of a new store."""
 APPLICATION_ID = 0x426C6570
 """``Blep``, in the header of the database file: it identifies a database of BleepStore."""
 LOG_BYTES = 64 * 1024 * 1024
@@ -70,7 +70,7 @@ def open_writer(
 ) -> sqlite3.Connection:
     """The writer's connection. Makes the database if it does not exist.
 
-    ``checksums_can_wait``: on a full disk, the store of an older release gets no checksum tables.
+    ``checksums_can_wait``: on a full disk, a store without checksum tables is opened without them.
     Raises :class:`MetadataFailed` if the file is not a BleepStore database of this version, or does not match
     its write-ahead log; OSError if it cannot be made.
     """
@@ -202,7 +202,7 @@ def migrate(connection: sqlite3.Connection) -> None:
             "the counters in the table state are damaged, so the usage of all buckets is being recounted"
         )
     if is_damaged or connection.execute("SELECT 1 FROM state WHERE counted != seq").fetchone():
-        count_all(connection)  # the oldest release does not count usage
+        count_all(connection)  # release 0.1 left `counted` behind `seq`
 
 
 def _create(connection: sqlite3.Connection, store_id: str) -> None:

@@ -29,7 +29,7 @@ def users_key_file(configured: Path | None, directory: Path) -> Path | None:
 
 def _users(database: Path) -> list[UserRecord]:
     with contextlib.closing(connect(database, read_only=True)) as connection:
-        # Databases of early releases have no such table.
+        # Databases of release 0.1 have no such table.
         if connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'iam'").fetchone() is None:
             return []
         rows = connection.execute("SELECT body FROM iam WHERE name GLOB 'user/*' ORDER BY name")

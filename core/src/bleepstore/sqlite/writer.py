@@ -331,7 +331,7 @@ class Writer(CommandQueue):
             self._log_new_level(jobs)
 
     def _log_new_level(self, jobs: list[QueuedCommand]) -> None:
-        """Warn that older releases now refuse the store, unless the jobs have only set up a new store."""
+        """Log the new feature level, unless the jobs have only set up a new store."""
         is_new_store = self._state.seq <= 1
         of_setup = MarkForTests | SetDialect | RecordServedBucket
         if is_new_store and any(isinstance(job.command, of_setup) for job in jobs):

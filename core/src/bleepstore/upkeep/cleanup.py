@@ -115,7 +115,7 @@ async def _expire_watches(services: Services) -> None:
         return
     if metadata.replicated and not await reads.is_agreed():
         # The cluster lacks the feature level of watches, so the leases are from before it was formed. The
-        # command would raise the level, although a node may run an older release.
+        # command would raise the level, although no client has used the feature.
         return
     await metadata.apply(ExpireWatches(**services.stamp()))
 

@@ -273,7 +273,7 @@ async def _drop_by_shares(
                 dropped[sink, account] += sum(seq >= first for seq in seqs)
                 if sink in following:
                     following[sink].forget(seqs[-1], account)
-    except MetadataBusy:  # a node has an older release, and the disk must not fill up until its upgrade
+    except MetadataBusy:  # the cluster cannot raise its level now, and the disk must not fill up
         return False
     finally:
         for (sink, account), events in (+dropped).items():

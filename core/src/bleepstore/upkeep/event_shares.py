@@ -112,7 +112,7 @@ async def drop_excess(
 ) -> AsyncIterator[tuple[str, Sequence[int]]]:
     """Drop the oldest ``excess`` events of accounts, up to the seq ``last``. Yields accounts and their seqs.
 
-    ``sink``: the one that is furthest behind. Raises MetadataBusy while a node has an older release.
+    ``sink``: the one that is furthest behind. Raises MetadataBusy if the level cannot be raised.
     """
     metadata = services.metadata
     owners = EventOwners(services.metadata)

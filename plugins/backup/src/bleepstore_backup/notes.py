@@ -1,4 +1,4 @@
-"""The file ``notes.json`` of a backup. Backups of earlier releases lack it."""
+"""The file ``notes.json`` of a backup. Backups of release 0.3 and earlier ones lack it."""
 
 from __future__ import annotations
 

@@ -151,8 +151,8 @@ async def _warn_of_owners(services: Services) -> None:
 async def _apply_quotas(services: Services) -> None:
     """Apply the quotas of users that have changed in the configuration since the last start.
 
-    Users without a quota in the configuration, now and before, are skipped. So older releases can still open
-    a store that uses no quotas.
+    Users without a quota in the configuration, now and before, are skipped. So a store that uses no quotas
+    keeps its feature level.
     """
     metadata = services.metadata
     document = None
@@ -248,7 +248,7 @@ def _cors(configured: BucketSettings) -> bytes | None:
     return xml.write(shapes.CORSConfiguration(cors_rules=(rule,)))
 
 
-# --- bucket policies of older releases ----------------------------------------------------------------
+# --- bucket policies without a `policy-users` document, as release 0.2 stored them ---------------------
 
 
 async def _bind_stored_policies(services: Services) -> None:

@@ -1,6 +1,6 @@
 """Logs one line at the start with the buckets and accounts that are over their quotas.
 
-An upgrade can cause this, because earlier releases counted only the sizes of objects.
+A higher feature level can cause this: below level 5, quotas count only the sizes of objects.
 """
 
 from __future__ import annotations

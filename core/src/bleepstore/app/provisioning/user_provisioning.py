@@ -69,7 +69,7 @@ class UserProvisioning:
 
     async def run(self, services: Services) -> None:
         """The background task. It ends when all entries are applied."""
-        while not await self.attempt():  # noqa: ASYNC110 - nothing announces free space or a newer node
+        while not await self.attempt():  # noqa: ASYNC110 - nothing announces free space or a node's return
             await asyncio.sleep(RETRY_INTERVAL)
 
     async def attempt(self) -> bool:

@@ -154,14 +154,14 @@ def _read_statement(item: dict[str, Any], bucket: str, principals: _Principals) 
         actions=actions,
         resources=resources,
         conditions=conditions,
-        # A policy that an older release has stored keeps that release's meaning of `NotPrincipal`.
+        # A policy that was stored without a binding, as by release 0.2, keeps its meaning of `NotPrincipal`.
         excepts_user_alone=principals.binding is None or principals.binding.older,
         services=_services(principal),
     )
 
 
 def needs_watch_level(policy: Policy) -> bool:
-    """Whether releases before feature level 13 cannot read it: an action matches only ``LISTEN``."""
+    """Whether it needs feature level 13: an action matches only ``LISTEN``."""
     patterns = (pattern for statement in policy.statements for pattern in statement.actions.patterns)
     return any(_ACTIONS.matching([pattern]) == {LISTEN.lower()} for pattern in patterns)
 

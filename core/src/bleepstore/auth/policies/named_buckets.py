@@ -5,9 +5,9 @@ does not identify one::
     tenant/photos   the bucket photos, if it belongs to the account with this access key or user_id
     tenant/*        all buckets of this account; only in ``sources``
 
-Earlier releases compared only the name. So a name alone also means a bucket of another account that such a
-release created. Those buckets lack the document :data:`NEEDS_OWNER`, which CreateBucket adds today. Nothing
-is written at the upgrade, all processes and nodes decide alike, and earlier releases ignore the document.
+Buckets that release 0.3 or an earlier one created lack the document :data:`NEEDS_OWNER`, which CreateBucket
+adds. A name alone also means such a bucket of another account, because these releases compared only the name.
+Nothing is written at the upgrade, so all processes and nodes decide alike.
 """
 
 from __future__ import annotations

@@ -110,7 +110,7 @@ class Statement:
     origin: str = ""
     """Its name in explanations, such as ``statement 2 (Private) of the bucket policy``."""
     excepts_user_alone: bool = False
-    """``NotPrincipal`` excepts a user even if the list lacks its account, as in older releases."""
+    """``NotPrincipal`` excepts a user even if the list lacks its account. See ``Binding.older``."""
     services: frozenset[str] = frozenset()
     """The services among the principals, such as ``s3.amazonaws.com``."""
     skips_first_account: bool = False
@@ -294,7 +294,7 @@ class Policy:
 
     @property
     def needs_key_level(self) -> bool:
-        """Whether releases before feature level 12 cannot read it."""
+        """Whether it needs feature level 12."""
         return any(
             statement.has_special_characters or any(item.needs_key_level for item in statement.conditions)
             for statement in self.statements
@@ -346,7 +346,7 @@ def _is_wide(network: ipaddress.IPv4Network | ipaddress.IPv6Network) -> bool:
 def read_root(document: bytes) -> dict[str, Any]:
     """The JSON object of a policy. Raises S3Error MalformedPolicy.
 
-    A byte order mark must have been removed, because earlier releases cannot read a stored policy with one.
+    A byte order mark must have been removed, because policies are stored without one.
     """
     try:
         root = read_json(document)

@@ -1,12 +1,12 @@
 """Binds the users in a bucket policy to their unique ids when the policy is put.
 
 So a renamed user keeps the access, and a new user with the name of a deleted one does not get it. The policy
-is stored as it was put, so that older releases can read it. Another document of the bucket has the ids::
+is stored as it was put. Another document of the bucket has the ids::
 
     policy-users.HASH.TIME    {"users": {"arn:aws:iam::123456789012:user/bob": "AIDA..."}}
 
-``HASH`` is the hash of the policy. A policy without such a document was put with an older release. Until the
-next start binds it, it applies to the users who have these ARNs now.
+``HASH`` is the hash of the policy. Release 0.2 and earlier ones stored policies without such a document.
+Until the next start binds such a policy, it applies to the users who have these ARNs now.
 
 Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_elements_principal.html
 ("IAM user principals") and
@@ -35,7 +35,7 @@ class Binding:
     users: Mapping[str, str] = field(default_factory=dict)
     """Unique ids by the ARNs in the policy."""
     older: bool = False
-    """The policy was put with an older release: ``NotPrincipal`` excepts a user even without its account."""
+    """The policy was stored without a binding: ``NotPrincipal`` excepts a user even without its account."""
 
 
 def may_name_users(policy: bytes) -> bool:
@@ -76,7 +76,7 @@ async def unbind_others(services: Services, bucket: BucketRecord, policy: bytes 
 
 
 async def binding_of(metadata: MetadataEngine, bucket: BucketRecord, policy: bytes) -> Binding | None:
-    """The users in a policy; ``None`` if it names no users, or was put with an older release."""
+    """The users in a policy; ``None`` if it names no users, or was stored without a binding."""
     name = _latest(bucket.documents, policy)
     body = None if name is None else await metadata.bucket_document(bucket.id, name)
     return None if body is None else Binding(**json.loads(body))

@@ -255,7 +255,7 @@ def _check_condition_keys(statement: Statement, number: int) -> None:
 
 
 def needs_key_level(document: str) -> bool:
-    """Whether a policy of a user needs feature level 12, because earlier releases cannot read it."""
+    """Whether a policy of a user needs feature level 12."""
     try:
         return read_user_policy(document, _EXAMPLE_NAME).needs_key_level
     except S3Error:

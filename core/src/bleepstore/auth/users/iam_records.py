@@ -13,9 +13,10 @@ IAM ignores the case of names, so the names of documents are in lower case. Time
 
 ``attached`` of a user or a group lists managed policies: a built-in policy by its ARN, any other by
 ``ARN#ID``. Because of the id, a new policy with the name of a deleted one gives no permissions. The
-permissions boundary of a user is an item of the same list, with the prefix :data:`BOUNDARY`. Older releases
-that do not know such items reject the requests of the user. They would ignore a boundary in a document of its
-own. Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html
+permissions boundary of a user is an item of the same list, with the prefix :data:`BOUNDARY`. An item that
+the server does not know denies everything, whereas a boundary in a document of its own could be overlooked.
+
+Authority: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_iam-quotas.html
 """
 
 from __future__ import annotations
@@ -31,9 +32,9 @@ from bleepstore.turns import in_turns
 
 BOUNDARY = "boundary:"
 _NEWER_KEY_FIELDS = ("sealed", "expires", "policy", "configured", "name", "description")
-"""They are stored only if they are set, because older releases fail on unknown fields."""
+"""They are stored only if they are set, because they need feature level 12 or 13."""
 _OLDER_ACCESS_KEY = re.compile(r"[A-Za-z0-9_+=,.@-]+")
-"""Older releases cannot disable or delete other access keys."""
+"""Other access keys need feature level 12."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -58,7 +59,7 @@ class KeyRecord:
 
     @property
     def needs_key_level(self) -> bool:
-        """Whether older releases cannot read or manage this key."""
+        """Whether this key needs feature level 12."""
         has_newer_field = any(getattr(self, name) for name in _NEWER_KEY_FIELDS)
         return has_newer_field or not _OLDER_ACCESS_KEY.fullmatch(self.id)
 
@@ -156,7 +157,7 @@ class Entity(Named):
     def _fields(self) -> dict[str, Any]:
         fields = asdict(self)
         if not self.disabled:
-            del fields["disabled"]  # older releases fail on unknown fields
+            del fields["disabled"]  # the field needs feature level 13
         return fields
 
 

@@ -75,7 +75,7 @@ class LastServer:
             self._recorded = {name: Recorded(value, str(source)) for name, (value, source) in entries}
             self._keys = KEYS
             return
-        # A server of an earlier release has recorded only the path of its root key.
+        # The record of an earlier release lacks `settings`. Only CONFIGURED_FILES has the root key's path.
         files = json.loads((directory / CONFIGURED_FILES).read_bytes())
         variable = "BLEEPSTORE_ENCRYPTION_ROOT_KEY_FILE"
         source = variable if variable in files.get(VARIABLES, "") else self._file

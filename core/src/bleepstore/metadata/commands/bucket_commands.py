@@ -63,8 +63,7 @@ class PutBucketDocument(Command):
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level
-        """The level of the document; a document can be removed at any level. Older releases do not know
-        ``replaces``."""
+        """The level of the document, or of ``replaces``. A document can be removed at any level."""
         level = 1 if self.body is None else LEVELS.get(self.name, 1)
         return level if self.replaces is None else max(level, EVENT_LEVEL)
 
@@ -72,7 +71,7 @@ class PutBucketDocument(Command):
     def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
         """Whether it raises the feature level.
 
-        Older releases can open the store until the default encryption has encrypted an object.
+        A default encryption raises it only when it has encrypted an object.
         """
         return self.name != ENCRYPTION
 

@@ -33,7 +33,7 @@ LEVELS = {
     REPLICATION: REPLICATION_LEVEL,
     TIERING_BY_DEFAULT: DEFAULT_CLASS_LEVEL,
 }
-"""Feature levels of the bucket documents that older releases would ignore, by name."""
+"""Feature levels of the bucket documents that must not be ignored, by name."""
 QUOTA_LEVEL = 5
 """Feature level from which quotas in bytes also count metadata (``sqlite.apply.overhead``)."""
 COPY_LEVEL = 18
@@ -68,7 +68,7 @@ class Command(Value):
 
 
 def _level_of_replica(replica: Replica | bool) -> int:
-    # Older releases know only the first two fields, and only ids of 32 hex digits.
+    # REPLICATION_LEVEL has only the first two fields, and only ids of 32 hex digits.
     if not isinstance(replica, Replica):  # a change of a replica
         return REPLICATION_LEVEL
     is_known = not replica.imported and replica.follows is None and version_seq(replica.version) >= 0
@@ -76,14 +76,14 @@ def _level_of_replica(replica: Replica | bool) -> int:
 
 
 def _level_of_origin(command: Any) -> int:
-    # Older releases do not know ``origin`` and ``replica``.
+    """The feature level that ``origin`` and ``replica`` need."""
     if command.replica:
         return _level_of_replica(command.replica)
     return 1 if command.origin is None else EVENT_LEVEL
 
 
 def _level_of_write(command: Any) -> int:
-    """The feature level of a write. Older releases would send encrypted bytes to clients."""
+    """The feature level of a write. Code with a lower level would send encrypted bytes to clients."""
     if getattr(command, "annotations_of", None) is not None:
         return ANNOTATION_LEVEL
     if getattr(command, "replica", None) is not None:

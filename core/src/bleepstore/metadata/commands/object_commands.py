@@ -87,7 +87,7 @@ class RestoreVersion(Command):
     """
 
     is_short = True
-    raises_level = False  # older releases can read the result
+    raises_level = False  # the result is valid at any level
 
     bucket: int
     key: str

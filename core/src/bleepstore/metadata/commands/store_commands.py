@@ -12,7 +12,7 @@ _RENUMBERED = "renumbered/"
 """Prefix of the documents of ``metadata._renumbered_uploads``."""
 KEY_LEVEL = 12
 """Feature level of access keys with a chosen secret, an expiry or a policy, and of the stored policies
-that earlier releases cannot read (``Policy.needs_key_level``)."""
+with ``Policy.needs_key_level``."""
 KEY_LEVEL_DOCUMENT = f"level/{KEY_LEVEL}"
 """A :class:`PutIamDocuments` that has this empty document needs :data:`KEY_LEVEL`."""
 WATCH_LEVEL = 13
@@ -77,7 +77,7 @@ class PutIamDocuments(Command):
     def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
         """Whether it has other documents than the clock and the notes of renumbered uploads.
 
-        Each server records these two, and all older releases ignore them.
+        Each server records these two, and they are valid at any level.
         """
         return any(name != "clock" and not name.startswith(_RENUMBERED) for name in self.documents)
 
@@ -99,7 +99,7 @@ class ForgetGarbage(Command):
 class FollowEvents(Command):
     """Keep events from now on for these sinks, and for no others. Result: None."""
 
-    raises_level = False  # every start applies one, also of an older release
+    raises_level = False  # every start applies one
 
     sinks: tuple[str, ...]
     followers: tuple[str, ...] = ()
@@ -107,7 +107,7 @@ class FollowEvents(Command):
 
     @property
     def level(self) -> int:  # type: ignore[override]  # see Command.level
-        """The feature level. Older releases do not know ``followers``."""
+        """The feature level, which depends on ``followers``."""
         return 3 if self.followers else 1
 
 

@@ -1,4 +1,4 @@
-"""The feature level that a bucket policy needs. Older releases cannot read one with an unknown action."""
+"""The feature level that a bucket policy needs."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATC
 NEW_ACTIONS = frozenset(
     {"s3:getbucketdefaultstorageclass", "s3:getincompleteupload", "s3:putbucketdefaultstorageclass"}
 )
-"""The actions that releases before feature level 19 do not know."""
+"""The actions that need feature level 19."""
 _OLD = Names(ACTIONS - NEW_ACTIONS)
 
 

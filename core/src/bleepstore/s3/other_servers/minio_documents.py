@@ -1,7 +1,7 @@
 """Rewrites the documents of MinIO's SDKs in the form that AWS requires.
 
 If a program leaves out an argument, these SDKs omit an element that AWS requires, or send an empty one. The
-rewritten document is validated and stored like any other, so earlier releases can read it.
+rewritten document is validated and stored like any other.
 """
 
 from __future__ import annotations

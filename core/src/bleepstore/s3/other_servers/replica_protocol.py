@@ -16,8 +16,8 @@ from bleepstore.metadata.version_ids import version_id
 IDENTITY = "x-bleepstore-replication"
 """In a request, this header asks whether the server stores replicas. The reply has :func:`identity`."""
 SERVER = "x-bleepstore-replication-server"
-"""``START DAY`` in the same reply. Earlier releases lack it. START changes when the server is started, so
- a server with the same value was not restored. DAY is ``lifecycle.day`` in milliseconds."""
+"""``START DAY`` in the same reply. START changes when the server is started, so a server with the same value
+was not restored. DAY is ``lifecycle.day`` in milliseconds."""
 REPLICA = "x-amz-bleepstore-replica"
 """``VERSION MODIFIED [ETAG]`` in a write, and :data:`CHANGE` in a change of tags, ACL or lock. It begins with
 ``x-amz-``, so it must be signed."""
@@ -29,7 +29,7 @@ EXISTS = "ReplicaExists"
 MULTIPART_ETAG = re.compile(r"[0-9a-f]{32}-[1-9][0-9]{0,4}")
 """The only ETags that a sender may set: the target cannot compute them if the parts are not known."""
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-"""The second form of VERSION, for imported versions. Releases before 0.4 accept only 32 hex digits."""
+"""The second form of VERSION, for imported versions."""
 _VERSION = re.compile(rf"[0-9a-f]{{32}}|{UUID.pattern}")
 _VALUE = re.compile(rf"({_VERSION.pattern}) ([0-9]{{1,14}})(?: ({MULTIPART_ETAG.pattern}))?")
 

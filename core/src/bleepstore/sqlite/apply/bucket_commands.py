@@ -96,7 +96,8 @@ def remove_bucket(transaction: Transaction, bucket: int) -> None:
     if facts.tracked:
         db.execute("DELETE FROM replication_targets WHERE bucket_id = ?", (bucket,))
         db.execute("DELETE FROM replicas WHERE bucket_id = ?", (bucket,))  # the ids of deleted versions
-    db.execute("DELETE FROM write_times WHERE bucket_id = ?", (bucket,))  # older releases leave rows
+    # Release 0.3 and earlier ones deleted versions without their rows in this table.
+    db.execute("DELETE FROM write_times WHERE bucket_id = ?", (bucket,))
     check(db, "bucket_documents", bucket)
     delete_all(db, "bucket_documents", bucket)
     db.execute("DELETE FROM buckets WHERE id = ?", (bucket,))

@@ -48,7 +48,7 @@ def expire_watches(transaction: Transaction, command: ExpireWatches) -> None:
 
 
 def _trim(transaction: Transaction, bucket: int) -> None:
-    """Delete the events that all watchers have read. An older release may have deleted the bucket."""
+    """Delete the events that all watchers have read. The bucket may not exist any more."""
     db = transaction.connection
     transaction.load_watches()
     (cursor,) = db.execute("SELECT min(cursor) FROM watches WHERE bucket_id = ?", (bucket,)).fetchone()

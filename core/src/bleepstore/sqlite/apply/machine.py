@@ -142,8 +142,8 @@ class State(Transaction):
         else:
             result = APPLY[type(command)](self, command)
 
-        # Older releases cannot open a store with a higher feature level. So raise it last, when the command
-        # can no longer be refused.
+        # A higher feature level limits downgrades. So raise it last, when the command can no longer be
+        # refused.
         if command.level > self.level and command.raises_level:
             self.set_level(command.level)
         return result

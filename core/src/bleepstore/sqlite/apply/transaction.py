@@ -314,7 +314,7 @@ class Transaction:
             self.next()
         self._event_seq = self.seq
 
-        # The client has its own column, because older releases read `origin`.
+        # The client has its own column, because `origin` has a fixed format.
         origin, _, client = (request or "").partition(CLIENT_SEPARATOR)
         headers = None
         if client and not name.startswith("s3:ObjectRemoved:"):
@@ -338,7 +338,7 @@ class Transaction:
         if last_number is None:  # no watch exists: a salvage keeps the document `watched`, but no watches
             return
 
-        # The event takes no new seq, because a release that ignores watches must assign the same seqs.
+        # The event takes no new seq, because the seqs must not depend on the watches.
         number = last_number + 1
         db.execute(
             "INSERT INTO watched_events (bucket_id, number, seq, name, bucket, key, size, etag, at, version, "

@@ -38,7 +38,7 @@ class UsageCounters:
         self._gains: dict[int, list[int]] = {}
         """Each bucket has its id, and its gains of objects, bytes, parts, bytes of parts, and overhead.
 
-        Overhead is left out if it is not counted, because older releases do not know it."""
+        Overhead is left out if it is not counted, as below feature level 5."""
         self._limited: dict[int, tuple[Usage, ...]] = {}
         """The results of :meth:`limited`, by bucket."""
         self._accounts: dict[str, Usage] = {}
@@ -257,7 +257,7 @@ def has_damaged_counters(connection: sqlite3.Connection) -> bool:
     if not connection.execute("SELECT 1 FROM pragma_table_info('state') WHERE name = 'gains'").fetchone():
         return False
     query = "SELECT counted IS seq OR feature_level < 2, CAST(gains AS BLOB) FROM state"
-    is_counted, text = connection.execute(query).fetchone()  # releases with level 1 do not count
+    is_counted, text = connection.execute(query).fetchone()  # usage is not counted at level 1
     try:
         gains = json.loads(text.decode())
         is_valid = all(len(gain) in (5, 6) and {*map(type, gain)} == {int} for gain in gains)
@@ -267,7 +267,7 @@ def has_damaged_counters(connection: sqlite3.Connection) -> bool:
 
 
 def count_all(connection: sqlite3.Connection) -> None:
-    """Recount every bucket, after damage or after a release that does not count usage. Quotas stay."""
+    """Recount every bucket, after damage or after writes that were not counted. Quotas stay."""
     connection.execute("BEGIN IMMEDIATE")
     # No number may be used twice, so the higher one wins. Until they are equal again, no checksum is trusted.
     connection.execute("UPDATE state SET seq = max(CAST(seq AS INT), CAST(counted AS INT)), counted = -1")

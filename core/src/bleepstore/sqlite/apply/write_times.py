@@ -1,7 +1,7 @@
 """The table ``write_times``: when a version was written to this store, if that is not its date.
 
 Imported versions and replicas have the date of their source. Only undo reads the table; no command does.
-Older releases ignore it, so a single server fills it at any feature level. The nodes of a cluster must have
+So a single server fills it at any feature level. The nodes of a cluster must have
 the same rows, and begin at :data:`WRITE_TIME_LEVEL`.
 """
 

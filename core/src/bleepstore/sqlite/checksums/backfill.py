@@ -1,4 +1,4 @@
-"""The command FillChecksums, which adds checksums to some of the rows that an older release has written."""
+"""The command FillChecksums, which adds checksums to some of the rows that have none."""
 
 from __future__ import annotations
 

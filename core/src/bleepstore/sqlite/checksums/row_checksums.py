@@ -10,15 +10,15 @@ something by a row, or by the absence of a row, calls :func:`check`. Nothing her
 #   seal(...)       The function that computes the checksum of a row.
 #   T_seals         The primary key and the checksum of each row of the table T.
 #   seal_progress   One row. Its column `tables` says how many tables of CHECKSUMMED are *complete*, so that
-#                   each of their rows has a checksum. Only these are checked. In the store of an older
-#                   release, a background task completes one table after the other.
+#                   each of their rows has a checksum. Only these are checked. In a store of release
+#                   0.5 or earlier, a background task completes one table after the other.
 #
 # A damaged primary key is out of order, and can hide intact rows. Which rows it hides depends on the search,
 # and changes with each write. So a check must search as the read does, and no write to that table may come
 # between the two.
 #
-# Older releases change rows without updating their checksums. So checksums are *trusted* only while the text
-# `state.gains` ends with a space, which each commit of an older release removes, and while no older release
+# Releases up to 0.5 changed rows without updating their checksums. So checksums are *trusted* only while the
+# text `state.gains` ends with a space, which each commit of these releases removed, and while none of them
 # has restored the store. Without trust no table is complete, and the next writer replaces all checksums.
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _LAYOUT = repr(CHECKSUMMED).replace(CoveredColumns.__name__, "Sealed")
 _FORM = f"seal({row_checksum(_LAYOUT)}, NULL, -1, 0.5, x'00ff', 'é' || char(0) || 'a')"
 """This value changes if a release covers other columns, or if Python computes different checksums."""
 _RESTORED = f"coalesce(({LAST_RESTORE}), (SELECT seq > 1e15 FROM state))"
-"""Each restore changes this value. A restore by release 0.4 leaves no note, but sets ``seq`` to the time."""
+"""Each restore changes this value. A restore by release 0.4 left no note, but set ``seq`` to the time."""
 TRUSTED = f"""SELECT tables FROM seal_progress, state WHERE form = {_FORM} AND restored = {_RESTORED}
     AND tables BETWEEN 0 AND {len(CHECKSUMMED)} AND gains GLOB '* ' AND counted = seq"""
 """Selects the number of complete tables. It gives no row if the checksums cannot be trusted."""

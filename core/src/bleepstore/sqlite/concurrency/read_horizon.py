@@ -258,7 +258,7 @@ def _mapped(file: IO[bytes], *initial: int) -> mmap.mmap:
     size = len(initial) * _U64.size
     existing_size = os.fstat(file.fileno()).st_size
     try:
-        if existing_size < size:  # the file is new, or an older release wrote fewer numbers
+        if existing_size < size:  # the file is new, or is the shorter one of an earlier release
             content = b"".join(map(_U64.pack, initial))
             file_calls.pwrite(file.fileno(), content[existing_size:], existing_size)
         return mmap.mmap(file.fileno(), size)

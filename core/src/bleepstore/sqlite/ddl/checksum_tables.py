@@ -6,7 +6,7 @@ The SQL calls a checksum ``seal``. These names are stored, so they cannot change
     seal_progress   one row: how many tables have all their checksums, and the cursor in the next one
 
 A changed row differs from its checksum, and a changed key leaves a checksum without a row. Checksums are not
-a column of the rows, because the salvage of release 0.5 rejects longer rows. They are not replicated.
+replicated.
 """
 
 from __future__ import annotations
@@ -99,9 +99,10 @@ def key_order(table: str) -> str:
 
 
 def checksum_table_statements() -> list[str]:
-    """The statements that create the tables. Release 0.5 accepts them as harmless (``foreign_schema``).
+    """The statements that create the tables.
 
-    Its salvage assigns unknown pages to tables by the types of their values. With ``mark``, no table fits.
+    A salvage assigns unknown pages to tables by the types of their values. With ``mark``, no other table
+    fits.
     """
     return [
         *(

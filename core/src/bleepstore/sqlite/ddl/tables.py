@@ -341,7 +341,7 @@ ADDED_COLUMNS = (
     ("events", "headers", "TEXT"),
 )
 """Columns that the first databases of this schema version lack. Tables and columns are added if they are
-missing, and need no new schema version: an older BleepStore ignores them and can still open the file."""
+missing, and need no new schema version."""
 
 LATER_COLUMNS = {(table, column) for table, column, _ in ADDED_COLUMNS} | {
     ("uploads", "handle"),

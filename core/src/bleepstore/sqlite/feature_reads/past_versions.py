@@ -32,7 +32,7 @@ TABLES = ("current", "history", "write_times", "replicas", "annotations")
 # The following SQL decides whether the version `v` was written after `:time`.
 #
 # `modified` is the time of the write, except for imports and replicas. For these, `write_times` has it.
-# Versions that release 0.3 or an older one wrote have no such row, and the evidence is weaker:
+# Versions that release 0.3 or an earlier one wrote have no such row, and the evidence is weaker:
 #
 # - The name of a blob begins with the time at which it was written (`:name` is higher than all names of the
 #   millisecond `:time`). But the rekey of 0.3 gave blobs new names, so an encrypted blob that is newer

@@ -21,7 +21,7 @@ from bleepstore.sqlite.file_uri import file_uri
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
 
 TRIAL_LEVEL = 21
-"""Feature level of a trial. Earlier releases would run it like its original."""
+"""Feature level of a trial. Code with a lower level would run it like its original."""
 TRIAL_QUERY = "SELECT 1 FROM notes WHERE name = 'trial'"
 
 

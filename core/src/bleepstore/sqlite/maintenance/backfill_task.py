@@ -24,7 +24,7 @@ PAUSE = 0.01
 PAUSE_FACTOR = 4
 """A pause is this many times as long as its step, so that a busy or slow machine fills more slowly."""
 INTERVAL = 1.0
-"""Seconds between two checks for missing checksums. A node may get the database of an older release."""
+"""Seconds between two checks for missing checksums. A node may get a database that lacks some."""
 
 log = logging.getLogger("bleepstore.sqlite")
 

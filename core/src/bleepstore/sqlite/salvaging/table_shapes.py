@@ -1,6 +1,7 @@
 """The columns of each table, from the schema of this release, and checks of single rows.
 
-Older releases have the same columns in the same order, except for those that were added at the end.
+Databases of earlier releases have the same columns in the same order, except for those that were added at the
+end.
 """
 
 from __future__ import annotations

@@ -73,7 +73,7 @@ class Record:
         return self._mounts
 
     def current_identity(self) -> Identity | None:
-        """The recorded identity, or ``None`` if the record is new or from release 0.5."""
+        """The recorded identity, or ``None`` if the record is new or lacks it, as those of release 0.5 do."""
         self._load()
         return self.identity
 

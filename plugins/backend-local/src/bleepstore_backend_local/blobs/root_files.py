@@ -9,13 +9,13 @@ STORE_ID = "store-id"
 LOCK = "lock"
 DISK_LIST = "disks.json"
 STAMP = "disk-id-stamp"
-"""See ``rollbacks.stamps``. With this prefix, ``disks add`` of release 0.4 accepts a folder that has it."""
+"""See ``rollbacks.stamps``."""
 STOPPED = Path("status", "disks-stamped")
 """This file, next to the database, is written by a stop that stamped all writes. Opening removes it."""
 ONE_DISK = 1
 """The format of a store with one disk."""
 SEVERAL_DISKS = 2
-"""The format with further disks. Releases that know only one disk refuse it: they would miss files."""
+"""The format with further disks, which needs :data:`DISK_LIST`."""
 
 
 def id_line(store_id: str, version: int) -> str:

@@ -77,8 +77,8 @@ def save_disks(root: Path, disks: Sequence[ListedDisk]) -> None:
     record_disks(root, paths)
 
     if version == ONE_DISK and needs_list:
-        # Format 2 does not open without a list. But that list must not have a further disk yet, because older
-        # releases still open format 1, and would miss the files of that disk.
+        # Format 2 does not open without a list. But that list must not have a further disk yet, because
+        # format 1 means that all files are on the first disk.
         write_list(root, ONLY_FIRST)
         replace_in_root(root / STORE_ID, id_line(store, SEVERAL_DISKS))
 

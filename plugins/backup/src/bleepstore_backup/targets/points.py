@@ -53,7 +53,7 @@ _LENGTH_BYTES = 4
 class Point:
     """The description of one backup.
 
-    Later releases may add members. Earlier releases ignore them, unless the format number is raised.
+    Readers ignore unknown members. A member that must not be ignored needs a new format number.
     """
 
     number: int

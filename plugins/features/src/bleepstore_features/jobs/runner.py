@@ -126,7 +126,7 @@ class Runner(Canceller):
 
     async def _run_batch(self, job: BatchJob, request_of: TaskRequests) -> None:
         record = job.record
-        if is_dry_run(job.request):  # an earlier release has accepted its confirmation
+        if is_dry_run(job.request):  # a stored dry run that an earlier release has set to Ready
             await job.fail(JobFailed("DryRun", "The job is a dry run and cannot run its tasks."))
             return
         if record.status != ACTIVE:

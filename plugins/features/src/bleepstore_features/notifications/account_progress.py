@@ -6,7 +6,7 @@ repeat all messages that other accounts got since then. It is a document among t
     notifications/TARGET    {"read": 9000, "behind": {"CANONICAL_ID": 120}}
 
 All events up to ``read`` are finished, except those of the accounts in ``behind`` after their own seqs. An
-outdated record is still true. Earlier releases ignore it, and continue at the cursor.
+outdated record is still true.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
     replication-refill.TARGET    {"since": 1767225600000, "needs_comparison": true, "error": ""}
 
-So the work continues after a restart, and on another node. Earlier releases ignore the document.
+So the work continues after a restart, and on another node.
 """
 
 from __future__ import annotations

@@ -115,7 +115,7 @@ async def _begin(x: Exchange, owner: str, command: BeginCopy) -> int:
         if refused.reason is Reason.BUCKET_EXISTS:
             raise
         raise s3_error(refused, x) from refused
-    except MetadataBusy as busy:  # its text says if a node of the cluster has an older release
+    except MetadataBusy as busy:  # its text says why a cluster cannot raise its feature level
         raise S3Error("ServiceUnavailable", f"The copy was not started: {busy}.") from busy
 
 

@@ -55,7 +55,7 @@ def _unless_bucket_is_deleted() -> Iterator[None]:
 
 
 def _is_older_form(token: str, seen: Seen) -> bool:
-    """Whether a small file has the token that 0.5 recorded. Its row stays, so it is not read again."""
+    """Whether a small file has the token of 0.5, without ``+``. Its row stays, so it is not read again."""
     return seen.size <= MAX_BATCHED and token == seen.token.partition("+")[0]
 
 

@@ -80,7 +80,7 @@ class Condition:
     has_special_characters: bool = False
     """A value has ``${*}``, ``${?}`` or ``${$}``."""
     needs_key_level: bool = False
-    """The store needs feature level 12: older releases reject the key, or the key with this operator."""
+    """The key, or the key with this operator, needs feature level 12."""
     allow: bool = True
     """Whether the condition's statement is an allow."""
     if_exists: bool = False
@@ -215,7 +215,7 @@ def _read(name: str, key: str, values: Any, about: Subject, *, allow: bool) -> C
             # "/bucket/key" and "bucket/key" name the same source.
             texts = [text.removeprefix("/") for text in texts]
         elif key == USER_ID and not tests_absence:
-            # Policies that were put with older releases name accounts by canonical id.
+            # A stored policy can name an account by its canonical id instead of its number.
             texts += [account_number(text) for text in texts]
         wanted = tuple(definition.convert(text) for text in texts)
     except ValueError:

@@ -142,7 +142,7 @@ class Restore:
             raise
 
     async def _check_intact(self, saved: Path) -> None:
-        """Refuse a database with damaged rows, which an older release could save.
+        """Refuse a database with damaged rows, which releases up to 0.5 could save: they had no checksums.
 
         It stays in the work folder for a salvage.
         """
