@@ -101,7 +101,7 @@ def test_health_waits_for_a_server_of_the_container_that_starts_later(monkeypatc
 
 
 def test_node_that_does_not_report_its_files_does_not_pass_the_check_for_them(monkeypatch):
-    """Earlier releases ignore the query."""
+    """A proxy can drop the query."""
     monkeypatch.setattr("bleepstore.cli.health._ask", lambda *_: (True, '{"status": "ready"}'))
     assert main(["health", "http://127.0.0.1:1", "--files"]) == 1
 

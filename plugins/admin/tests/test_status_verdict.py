@@ -1,6 +1,7 @@
 """``bleepstore status`` exits with 0 only if no node has a problem now."""
 
 from argparse import Namespace
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
@@ -21,8 +22,10 @@ def problem(severity):
 @pytest.mark.parametrize("node", ["a", "b", "c"])
 def test_any_problem_of_any_node_exits_with_1(monkeypatch, node, problems, code):
     nodes = [NodeStatus(node=name, problems=problems if name == node else ()) for name in "abc"]
-    monkeypatch.setattr(status_command, "_status", lambda options: status_document(nodes))
-    assert status_command.run(Namespace(json=True)) == code
+    monkeypatch.setattr(status_command, "aim_at_store", lambda options: None)
+    monkeypatch.setattr(status_command, "admin_client", lambda options: nullcontext())
+    monkeypatch.setattr(status_command, "_ask", lambda server: status_document(nodes))
+    assert status_command.run(Namespace(json=True, acknowledge=None)) == code
 
 
 def test_last_scrub_of_a_cluster_is_the_oldest_one():

@@ -8,7 +8,6 @@ import sys
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from bleepstore.client import Client
 from bleepstore.terminal import format_time
 
 from tests.support.accounts import FIRST
@@ -165,17 +164,6 @@ def test_plain_key_needs_only_the_permission_of_aws(run, new_user, monkeypatch):
     assert code == 2
     assert "LimitExceeded" in error
     assert "iam:AddAccessKey" in error
-
-
-def test_older_server_creates_plain_keys_and_refuses_others(run, iam, name, monkeypatch):
-    call = Client.iam
-
-    async def without_added_keys(client, action, **parameters):
-        return await call(client, action.replace("AddAccessKey", "Unknown"), **parameters)
-
-    monkeypatch.setattr(Client, "iam", without_added_keys)
-    assert "upgrade it" in run("add", name, "--expires", "1d")[2]
-    assert run("add", name)[0] == run("key", name)[0] == 0
 
 
 def test_key_has_only_its_rights_until_it_expires(run, connect, name, bucket):

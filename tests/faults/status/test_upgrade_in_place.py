@@ -11,6 +11,7 @@ from bleepstore.terminal import CommandFailed
 from botocore.exceptions import ClientError
 
 from tests.support.encryption import key_file
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.commit_code import sources_of
 from tests.support.releases.release_code import environment_of
 from tests.support.repository import ROOT
@@ -92,8 +93,8 @@ def test_admin_calls_of_another_release_are_refused(tmp_path):
 @pytest.mark.parametrize("addition", ["", BROKEN, FAILING_STATUS], ids=["real", "no import", "call fails"])
 def test_status_asks_for_restart_of_last_release(tmp_path, addition):
     installed = tmp_path / "installed"
-    code = environment_of("cca0934", tmp_path / "entry-points")
-    install(sources_of("cca0934"), installed)
+    code = environment_of(LAST_RELEASE, tmp_path / "entry-points")
+    install(sources_of(LAST_RELEASE), installed)
     server = ServerProcess(tmp_path, forked=False, code={"PYTHONPATH": f"{installed}:{code['PYTHONPATH']}"})
     try:
         server.start()
@@ -107,9 +108,9 @@ def test_status_asks_for_restart_of_last_release(tmp_path, addition):
 def test_next_backup_of_last_release_asks_for_restart(tmp_path):
     installed = tmp_path / "installed"
     local = "plugins/backend-local/src/bleepstore_backend_local"
-    code = environment_of("cca0934", tmp_path / "entry-points")
-    install(sources_of("cca0934"), installed)
-    shutil.copytree(sources_of("cca0934") / local, installed / "bleepstore_backend_local")
+    code = environment_of(LAST_RELEASE, tmp_path / "entry-points")
+    install(sources_of(LAST_RELEASE), installed)
+    shutil.copytree(sources_of(LAST_RELEASE) / local, installed / "bleepstore_backend_local")
     server = ServerProcess(tmp_path, forked=False, code={"PYTHONPATH": f"{installed}:{code['PYTHONPATH']}"})
     key = key_file(tmp_path / "backup.key")
     server.settings = {"backup": {"to": (tmp_path / "backups").as_uri(), "key_file": str(key), "every": "1s"}}

@@ -1,10 +1,11 @@
-"""A nightly script of release 0.4 gets the exit codes and the fields that it got from that release."""
+"""A nightly script for the last release gets the exit codes and the fields that it got from that release."""
 
 import json
 import subprocess
 import sys
 
 from tests.support.commands import run_command
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
@@ -50,8 +51,8 @@ def fields(value, path=""):
     return set() if value is None else {(path, float if type(value) is int else type(value))}
 
 
-def test_backup_and_status_have_the_exit_codes_and_the_fields_of_release_0_4(tmp_path):
-    before = nights(tmp_path / "before", environment_of("bc53116", tmp_path / "code"))
+def test_backup_and_status_have_the_exit_codes_and_the_fields_of_the_last_release(tmp_path):
+    before = nights(tmp_path / "before", environment_of(LAST_RELEASE, tmp_path / "code"))
     now = nights(tmp_path / "now", {})
     for (name, code, old), (_, new_code, new) in zip(before, now, strict=True):
         assert new_code == code == 0

@@ -38,7 +38,7 @@ FILE_FAULTS = {
     "incomplete": (
         "some file copies are missing, and waiting will not help; `bleepstore status` shows the cause"
     ),
-    None: "its release does not report its files; run `bleepstore status`",
+    None: "its reply does not report its files; run `bleepstore status`",
 }
 """Why ``--files`` fails for a server that is ready, by the member ``files`` of its reply."""
 

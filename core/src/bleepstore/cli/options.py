@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 import re
 from argparse import ArgumentParser, Namespace
-from collections.abc import AsyncIterator, Callable, Mapping
-from contextlib import asynccontextmanager, closing, suppress
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -131,11 +131,22 @@ def s3_client(options: Namespace, *, max_idle: int = 16) -> Client:
         raise CommandFailed(error.message) from error
 
 
-def admin_client(options: Namespace) -> closing[BlockingClient]:
-    """A blocking client of a running server. Raises CommandFailed."""
-    from bleepstore.client.blocking import BlockingClient
+@contextmanager
+def admin_client(options: Namespace) -> Iterator[BlockingClient]:
+    """A blocking client of a running server. Raises CommandFailed.
 
-    return closing(BlockingClient(*_server(options, is_admin=True)))
+    Read the replies inside the block. If one lacks a field because the server is too old, the error says so.
+    """
+    from bleepstore.client.blocking import BlockingClient
+    from bleepstore.client.server_version import version_fault
+
+    with closing(BlockingClient(*_server(options, is_admin=True))) as server:
+        try:
+            yield server
+        except KeyError as error:
+            if fault := server.run(version_fault(server.client)):
+                raise CommandFailed(fault) from error
+            raise
 
 
 def discover_plugins(

@@ -47,10 +47,10 @@ def answer(
     """Call ``ask``, and print its result as JSON or as formatted by ``show``. Raises CommandFailed."""
     with admin_client(options) as server:
         reply = ask(server)
-    if options.json:
-        print_json(reply, indent=2)
-    else:
-        print_shown(*show(reply))
+        if options.json:
+            print_json(reply, indent=2)
+        else:
+            print_shown(*show(reply))
     return DONE
 
 

@@ -257,7 +257,7 @@ def _chunks(pairs: Iterable[tuple[str, str]]) -> Iterator[list[tuple[str, str]]]
 
 
 async def _call(client: Client, bucket: str, name: str, prefix: str, content: Any) -> dict[str, Any]:
-    """The reply; empty if the server lacks or refuses the call. Earlier releases answer 403 or 404."""
+    """The reply; empty if the server lacks or refuses the call."""
     try:
         return await client.admin("POST", "buckets", bucket, name, content=content, prefix=prefix or None)
     except ClientError as error:

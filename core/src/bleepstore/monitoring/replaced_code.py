@@ -18,7 +18,7 @@ from bleepstore.exchange import Services
 from bleepstore.problems import Problem
 
 UPGRADED = "The server was upgraded, and must be restarted for this operation."
-"""``bleepstore status`` recognizes this message, which earlier releases send too."""
+"""``bleepstore status`` recognizes this message, also from a server of another release."""
 RESTART_NEEDED = Problem(
     kind="restart-needed",
     severity="critical",

@@ -15,11 +15,9 @@ from bleepstore_admin.commands import requests_command
 from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST
-from tests.support.commands import command, run_command
+from tests.support.commands import command
 from tests.support.iam_policies import allow
 from tests.support.query_calls import KeyPair
-from tests.support.releases.release_code import environment_of
-from tests.support.server import ServerProcess
 from tests.support.shell import environment
 from tests.support.waiting import wait_for
 
@@ -81,7 +79,7 @@ def follow(monkeypatch, replies, *, follows):
     monkeypatch.setattr(requests_command, "is_output_closed", lambda: False)
     requests_command.configure(parser := ArgumentParser(), follows=follows)
     with pytest.raises(CommandFailed):
-        requests_command.run(parser.parse_args(["--follow", "--json"]))
+        requests_command.run(parser.parse_args(["--json"] if follows else ["--follow", "--json"]))
     return positions
 
 
@@ -149,7 +147,8 @@ def test_verbose_shows_query_headers_and_keys_as_text(requests, server, s3, buck
 
 
 def test_verbose_says_that_details_were_not_recorded(capsys):
-    request = dict.fromkeys(("rule", "error", "operation", "method", "bucket", "key", "user", "address"), "")
+    names = ("rule", "cause", "error", "operation", "method", "bucket", "key", "user", "session", "address")
+    request = dict.fromkeys(names, "")
     request |= {"time": "2026-01-01T00:00:00.000Z", "status": 200, "in": 0, "out": 0, "ms": 1, "whole": True}
     requests_command._print([request | {"details": None}], Namespace(json=False, verbose=True))
     assert "\n  details  not recorded: no trace" in capsys.readouterr().out
@@ -164,18 +163,3 @@ def test_verbose_names_the_missing_action(run, new_user, monkeypatch, may_list):
     assert code == 2
     assert out == ""
     assert ("needs the action bleepstore:TraceRequests" if may_list else "bleepstore:ListRequests") in err
-
-
-@pytest.mark.full
-def test_server_of_0_5_is_followed_but_has_no_details(tmp_path):
-    server = ServerProcess(tmp_path)
-    server.code = environment_of("75fe60f", tmp_path)
-    try:
-        with tracing(server.start(), "--user", "bleepstore") as process:
-            server.s3.list_buckets()
-            assert " 200 ListBuckets " in process.stdout.readline()
-        done = run_command("trace", "-v", "--endpoint", server.url, "--config", server.configure())
-        assert done.returncode == 2
-        assert "needs a server newer than 0.5" in done.stderr
-    finally:
-        server.kill()

@@ -13,7 +13,14 @@ KINDS = ["missing", "differs", "not_latest", "wrong_order", "unreadable", "pendi
 def page(target, *kinds, error=None):
     findings = [{"kind": kind, "queued": False, "not_repairable": False} for kind in kinds]
     counts = {"checked": 1, "excluded": 0}
-    return {"target": target, "counts": counts, "findings": findings, "error": error, "after": "next"}
+    return {
+        "target": target,
+        "counts": counts,
+        "exclusions": {},
+        "findings": findings,
+        "error": error,
+        "after": "next",
+    }
 
 
 @pytest.fixture

@@ -238,7 +238,7 @@ class Call:
 
 
 def _needs_watch_level(entity: Named) -> bool:
-    """Whether it has a field that releases before feature level 13 cannot read."""
+    """Whether it has a field that needs feature level 13."""
     if isinstance(entity, UserRecord) and any(key.name or key.description for key in entity.keys):
         return True
     return isinstance(entity, Entity) and entity.disabled

@@ -195,8 +195,7 @@ ACTIONS: dict[str, Action] = {
 
 
 # --- session policies from table catalogs ---------------------------------------------------------
-# No adaptation adds a permission. Stored policies are not adapted, because earlier releases must read them in
-# the same way.
+# No adaptation adds a permission. Stored policies are not adapted, because their meaning must not change.
 
 _PLACEHOLDERS = (
     {"Effect": "Allow", "Action": ["s3:GetObject", "s3:GetObjectVersion"]},

@@ -195,8 +195,7 @@ class Importer:
             NewObject(bucket, item.key, attributes),
         )
         # The command has the current time, from which retentions and the age of the replaced version count.
-        # The time of the item is in `modified`. Nodes of earlier releases cannot read that field, but in a
-        # cluster with such nodes, no bucket has versioning.
+        # The time of the item is in `modified`. That field needs the feature level of versioning.
         versioned = VERSIONING in bucket.documents
         modified = max(item.modified, 0)
         if versioned:
@@ -224,7 +223,7 @@ class Importer:
         )
 
     async def _record_write_times(self) -> None:
-        """Ask a cluster once to record the times that undo needs. A node of an older release refuses it."""
+        """Ask a cluster once to record the times that undo needs. It refuses if a node lacks the level."""
         async with self._level_lock:
             if self._may_lack_level:
                 self._may_lack_level = False

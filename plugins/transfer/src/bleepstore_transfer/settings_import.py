@@ -119,7 +119,7 @@ class SettingsImport:
                     break
                 unknown.append(setting.name)
                 problem = "the credentials are not allowed to read them"
-        # A policy that lists each action of an earlier release does not allow reading the default class.
+        # A policy that lists only AWS's actions does not allow reading the default class.
         lacks_only_default_class = unknown == [DEFAULT_CLASS.name]
         if unknown and self._options.settings_too and not lacks_only_default_class:
             self._report.add_finding("unreadable", bucket, "", f"{', '.join(unknown)}: {problem}")

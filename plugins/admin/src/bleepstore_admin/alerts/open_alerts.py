@@ -1,7 +1,7 @@
 """The problems whose beginning was sent and whose end was not, so that a restart repeats no message.
 
 A cluster keeps them in a document among those of IAM. A single server keeps them in a file, because the
-document could raise its feature level. Both have this form, and earlier releases ignore both::
+document could raise its feature level. Both have this form::
 
     {"disk-full": ["critical", ["node-1"]]}
 """

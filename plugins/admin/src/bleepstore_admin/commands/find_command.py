@@ -66,7 +66,6 @@ def run(options: Namespace) -> int:
 
 
 def _text(options: Namespace) -> Json:
-    # A server of an earlier release refuses the parameter `words`, so it is sent only if needed.
     return {"text": options.text, "words": options.words or None}
 
 

@@ -15,36 +15,31 @@ OBSTACLES = {"damaged-metadata", "disk-full", "metadata-unavailable"}
 
 def verdict_without_problems(status: Json) -> Shown:
     """The summary line for a store without problems. Only a protected store is called safe."""
-    if status.get("protected"):
+    if status["protected"]:
         return styled(("The store is safe: no known problems.", "bold green"))
-    protection = status.get("protection")
-    if protection and protection.get("empty"):
+    protection = status["protection"]
+    if protection["empty"]:
         return styled(("The store has no problems, and no data to protect yet.", "bold green"))
-    lack = protection["lack"] if protection else "its server is too old to report what protects it"
-    return styled((f"The store has no problems, but {lack}.", "bold yellow"))
+    return styled((f"The store has no problems, but {protection['lack']}.", "bold yellow"))
 
 
 def protection_rows(status: Json) -> Iterator[tuple[str, str]]:
-    protection = status.get("protection")
-    if protection is None:  # a server of release 0.4
-        yield "last backup", ago(status["last_backup"])
-    else:
-        # A server of an earlier release sends neither ``copies_text`` nor ``location``.
-        yield "copies", protection.get("copies_text") or str(protection["copies"] or "unknown")
-        yield "last backup", _backup(protection["backup"])
-        if protection["backup_elsewhere"] not in (None, protection["backup"]):
-            yield "last backup elsewhere", _backup(protection["backup_elsewhere"])
-        if "target" in protection:
-            yield from _target_rows(protection["target"])
+    protection = status["protection"]
+    yield "copies", protection["copies_text"]
+    yield "last backup", _backup(protection["backup"])
+    if protection["backup_elsewhere"] not in (None, protection["backup"]):
+        yield "last backup elsewhere", _backup(protection["backup_elsewhere"])
+    if "target" in protection:
+        yield from _target_rows(protection["target"])
     if "folder" not in status:  # files have no checksums to check
         yield "last complete check", ago(status["last_scrub"])
     for node in status["nodes"]:
-        if node.get("checksum_progress") not in (None, 1):
+        if node["checksum_progress"] not in (None, 1):
             yield "checksums of rows", _checksums(node, status["problems"])
 
 
 def _checksums(node: Json, problems: list[Json]) -> str:
-    """How far a node is that adds checksums to the rows of an older release."""
+    """How far a node is that adds checksums to rows that have none."""
     kinds = {problem["kind"] for problem in problems if problem["node"] == node["name"]}
     text = f"{node['checksum_progress']:.0%}" + (f" on {node['name']}" if node["name"] else "")
     if obstacles := sorted(kinds & OBSTACLES):
@@ -65,7 +60,7 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
     every = format_duration(target["every_seconds"])
     pause = format_duration(target["pause_seconds"])
     longer = "" if every == pause else f", not {every}: copying the database is slow"
-    at = f" at {target['at']} (server time)" if target.get("at") else ""
+    at = f" at {target['at']} (server time)" if target["at"] else ""
     interval = "day" if pause == "1 d" else pause
     yield "backup target", f"{target['url']}, every {interval}{at}{longer}"
     if (newest := target["newest"]) is None:
@@ -81,10 +76,10 @@ def _target_rows(target: Json) -> Iterator[tuple[str, str]]:
         yield "  running" if newest else "  first upload", text
     if target["failure"]:
         yield "  failed", ago(target["failure"]["began"])
-    if next_run := target.get("next_run"):  # a server of release 0.5 does not report it
+    if next_run := target["next_run"]:
         seconds = max(int(datetime.fromisoformat(next_run).timestamp() - time.time()), 0)
         yield "  next run", f"{format_time(next_run)} (in {format_duration(seconds)})"
-    details = (target["findings"] and "found faults", target.get("check_summary"))
+    details = (target["findings"] and "found faults", target["check_summary"])
     yield "  last check", ", ".join((ago(target["checked"]), *filter(None, details)))
 
 
@@ -94,4 +89,4 @@ def _backup(backup: Json | None) -> str:
     node = f" of {backup['node']}" if backup["node"] else ""
     place = backup["place"] and f"in {backup['place']}{node}"
     notes = ["metadata only"] * backup["metadata_only"] + ["ended on purpose"] * backup["ended"]
-    return ", ".join(filter(None, (ago(backup["began"]), place, backup.get("location"), *notes)))
+    return ", ".join(filter(None, (ago(backup["began"]), place, backup["location"], *notes)))

@@ -66,6 +66,6 @@ def _find(server: BlockingClient, options: Namespace) -> Json:
 
 def _show(holder: Json) -> Iterator[Shown]:
     yield table(("NAME", *HEAD), [(holder["name"], *cells(holder))], right=(1, 2, 3))
-    if "access_key" in holder and holder.get("snapshots"):  # older servers omit it
+    if "access_key" in holder and holder["snapshots"]:
         used = f"{objects(holder['snapshot_objects'])} and {format_bytes(holder['snapshot_bytes'])}"
         yield f"This includes {used} in {counted(holder['snapshots'], 'snapshot')}."

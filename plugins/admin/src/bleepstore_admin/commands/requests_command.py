@@ -33,14 +33,10 @@ RETRY_DELAYS = (0.1, 2.0)
 REMEMBERED = 50_000
 """Ids of requests that are not shown again after a lost connection. A server keeps fewer."""
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
-WITHOUT_DETAILS = {
-    "AccessDenied": (
-        "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also defines it): ask "
-        "an administrator to allow it"
-    ),
-    "InvalidArgument": "--verbose needs a server newer than 0.5: upgrade the server",
-}
-"""The command's error for each code with which a server refuses only the details of requests."""
+DETAILS_DENIED = (
+    "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also defines it): ask an "
+    "administrator to allow it, or omit the option"
+)
 NO_DETAILS = "not recorded: no trace was running, or there were too many requests"
 
 
@@ -68,7 +64,7 @@ def run(options: Namespace) -> int:
         page = _page(server, options, after="")
         last = page["requests"]
         _print(last[max(len(last) - options.last, 0) :], options)
-        if node := page.get("node"):
+        if node := page["node"]:
             print_error(f"showing only the requests to node {node}: use --endpoint for each other node")
         if options.follow:
             print_error(f"waiting for requests to {server.endpoint}; press Ctrl-C to stop")
@@ -113,15 +109,14 @@ def _follow(server: BlockingClient, options: Namespace, page: Json) -> None:
 
 def _page(server: BlockingClient, options: Namespace, **query: str | int | None) -> Json:
     """A reply of ListRequests. Raises CommandFailed."""
-    # Parameters that are not given are not sent, because older servers refuse them.
     query |= {"bucket": options.bucket, "user": options.user, "errors": 1 if options.errors else None}
     try:
         return server.call("GET", "requests", **query, details=1 if options.verbose else None)
     except Refusal as error:
-        if not options.verbose or error.code not in WITHOUT_DETAILS:
+        if not options.verbose or error.code != "AccessDenied":
             raise
         server.call("GET", "requests", **query)  # it fails too if the details were not the reason
-        raise CommandFailed(f"{WITHOUT_DETAILS[error.code]}, or omit the option") from error
+        raise CommandFailed(DETAILS_DENIED) from error
 
 
 def _print(requests: Sequence[Json], options: Namespace) -> None:
@@ -135,11 +130,11 @@ def _print(requests: Sequence[Json], options: Namespace) -> None:
 def _line(request: Json) -> Shown:
     moved = f"{format_bytes(request['in'])} in, {format_bytes(request['out'])} out"
     rule = request["rule"]
-    cause = request.get("cause", "")  # older servers send no cause and no session
+    cause = request["cause"]
     if cause and (rule in cause or "Check your key and signing method" in rule):
         rule = ""
     reasons = (request["error"], rule, cause, "" if request["whole"] else "aborted")
-    session = request.get("session")
+    session = request["session"]
     caller = f"{request['user']} (session {session})" if session else request["user"]
     return styled(
         (f"{format_time(request['time'], milliseconds=True)} ", "dim"),

@@ -28,9 +28,9 @@ def _show(reply: Json) -> Iterator[Shown]:
         ("metadata", f"{metadata['engine']}{_fault(metadata)}"),
         ("storage", f"{storage['backend']}{_fault(storage)}"),
     ]
-    if reply.get("dialect", "aws") != "aws":
+    if reply["dialect"] != "aws":
         rows.append(("dialect", reply["dialect"]))
-    if encryption := reply.get("encryption"):
+    if encryption := reply["encryption"]:
         rows.append(("root key", _root_key(encryption)))
     measures = {**metadata["measures"], **storage["measures"]}
     free = measures.pop("disk_free_bytes", None)

@@ -15,7 +15,7 @@ from bleepstore.cli.options import admin_client, completed_by_options
 from bleepstore.cli.output import Json, Shown, add_options, facts, print_shown, styled, table
 from bleepstore.client.blocking import BlockingClient, Refusal
 from bleepstore.monitoring.client_text import shown_id
-from bleepstore.monitoring.replaced_code import RESTART_NEEDED
+from bleepstore.monitoring.replaced_code import RESTART_NEEDED, UPGRADED
 from bleepstore.problems import NodeStatus, Problem
 from bleepstore.terminal import (
     DONE,
@@ -31,7 +31,7 @@ from bleepstore.terminal import (
 from bleepstore_admin.calls.status_calls import status_document
 from bleepstore_admin.commands.disk_table import disk_table, node_disk_table
 from bleepstore_admin.commands.protection_lines import ago, protection_rows, verdict_without_problems
-from bleepstore_admin.commands.store_server import aim_at_store, check_scheme, needs_restart
+from bleepstore_admin.commands.store_server import aim_at_store, check_scheme
 
 OUTAGES = ("ServiceUnavailable", "SlowDown", "InternalError")
 """Error codes that are the fault of the server, and not of the command."""
@@ -63,7 +63,20 @@ def configure(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    status = _status(options)
+    if (unused := aim_at_store(options)) is not None:
+        text = f"{unused}: no server is running with this store"
+        if options.acknowledge is not None:
+            raise CommandFailed(f"{text}: start it first")
+        return _report(_silent(text), options)
+    with admin_client(options) as server:
+        if options.acknowledge is not None:
+            reply = server.call("POST", "status", "acknowledgements", content={"name": options.acknowledge})
+            print_error(f"acknowledged: {', '.join(reply['acknowledged']) or 'nothing'}")
+        return _report(_ask(server), options)
+
+
+def _report(status: Json, options: Namespace) -> int:
+    """Print the status, and return the exit code."""
     if options.json:
         print_json(status, indent=2)
     else:
@@ -74,29 +87,14 @@ def run(options: Namespace) -> int:
     return DONE if status["safe"] else FOUND
 
 
-def _status(options: Namespace) -> Json:
-    if (unused := aim_at_store(options)) is not None:
-        text = f"{unused}: no server is running with this store"
-        if options.acknowledge is not None:
-            raise CommandFailed(f"{text}: start it first")
-        return _silent(text)
-    with admin_client(options) as server:
-        if options.acknowledge is not None:
-            reply = server.call("POST", "status", "acknowledgements", content={"name": options.acknowledge})
-            print_error(f"acknowledged: {', '.join(reply['acknowledged']) or 'nothing'}")
-        return _ask(server)
-
-
 def _ask(server: BlockingClient) -> Json:
     """The status. A server that cannot answer is a problem. Raises CommandFailed if it refuses the keys."""
     try:
         return server.call("GET", "status")
     except CommandFailed as error:
-        if isinstance(error, Refusal) and error.code == "NoSuchCall":
-            raise CommandFailed("this server is too old to report its status: upgrade it") from error
         if isinstance(error, Refusal) and error.code not in OUTAGES:
             raise
-        if needs_restart(server, error):
+        if UPGRADED in str(error):
             return _only(RESTART_NEEDED)
         if isinstance(error, Refusal):
             return _silent(str(error), RUNNING)
@@ -161,7 +159,7 @@ def _scan(cloud: Json) -> str:
 
 
 def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
-    weights = [f"{one['suggested_weight']} on {one['name']}" for one in nodes if one.get("suggested_weight")]
+    weights = [f"{one['suggested_weight']} on {one['name']}" for one in nodes if one["suggested_weight"]]
     if weights:
         yield ""
         yield f"The disks differ in size. To store more, set `cluster.weight` to {', '.join(weights)}."
@@ -169,14 +167,14 @@ def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
 
 def _third_copy(status: Json) -> Iterator[Shown]:
     """Advise a third copy of files from five nodes on, because the log then survives two failed nodes."""
-    copies = (status.get("protection") or {}).get("copies")  # a gateway has none
+    copies = status["protection"]["copies"]  # a gateway has none
     if copies is not None and copies < 3 and len(status["nodes"]) >= 5:
         yield ""
         yield "If two nodes fail, some files may be unreadable. Set `storage.replicas` to 3 on all nodes."
 
 
 def _large_zones(nodes: list[Json]) -> Iterator[Shown]:
-    sizes = Counter(node["zone"] for node in nodes if node.get("zone"))
+    sizes = Counter(node["zone"] for node in nodes if node["zone"])
     for zone, size in sorted(sizes.items()):
         if 1 < size < len(nodes) <= 2 * size:
             yield ""
@@ -188,8 +186,8 @@ def _large_zones(nodes: list[Json]) -> Iterator[Shown]:
 
 def _node(node: Json) -> tuple[str, ...]:
     state = (_free(node), ago(node["last_scrub"])) if node["answers"] else ("does not answer", "")
-    share = "-" if node.get("share") is None else f"{node['share']:.1%}"
-    return node["name"], *state, str(node.get("weight") or "-"), node.get("zone") or "-", share
+    share = "-" if node["share"] is None else f"{node['share']:.1%}"
+    return node["name"], *state, str(node["weight"] or "-"), node["zone"] or "-", share
 
 
 def _not_served(status: Json, complete: Callable[[str], str], *, shows_all: bool) -> Iterator[Shown]:

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import os
 from argparse import Namespace
-from collections.abc import Callable
 from pathlib import Path
 from ssl import SSLCertVerificationError
 
 from bleepstore.cli.options import configuration, local_endpoint
 from bleepstore.client import ClientError, HttpTransport
-from bleepstore.client.blocking import BlockingClient, Refusal
+from bleepstore.client.blocking import BlockingClient
 from bleepstore.config.data_directory import database_path, is_located
 from bleepstore.config.loader import find_file
 from bleepstore.config.server_records.server_address import read_address
-from bleepstore.monitoring.replaced_code import UPGRADED
 from bleepstore.settings import Settings
 from bleepstore.sqlite.directory_locks import has_writer
 from bleepstore.sqlite.files.folder_kinds import is_backup
@@ -67,7 +65,7 @@ def aim_at_store(options: Namespace) -> Path | None:
 
 def check_scheme(server: BlockingClient, error: CommandFailed) -> None:
     """Check whether a request has failed because the server expects HTTPS. Raises CommandFailed if so."""
-    cause = _network_error(error)
+    cause = error.__cause__ and error.__cause__.__cause__
     if not server.endpoint.startswith("http://") or isinstance(cause, ConnectionRefusedError | TimeoutError):
         return
     secure = server.endpoint.replace("http", "https", 1)
@@ -80,48 +78,6 @@ def check_scheme(server: BlockingClient, error: CommandFailed) -> None:
         f"{server.endpoint}: a server is running there, but it uses HTTPS: specify its data directory, or "
         f"its configuration with --config, or --endpoint {secure}"
     )
-
-
-def needs_restart(server: BlockingClient, error: CommandFailed) -> bool:
-    """Whether GetStatus has failed with ``error`` because the files of the running server were replaced."""
-    if UPGRADED in str(error):
-        return True
-    # The remaining cases are servers of earlier releases, which do not name the cause.
-    if isinstance(error, Refusal):
-        # They do name it for an operation that they have not used yet.
-        return error.code == "InternalError" and UPGRADED in _failure(lambda: server.sts("GetCallerIdentity"))
-    if isinstance(_network_error(error), ConnectionRefusedError | TimeoutError):
-        return False
-    if not _is_live(server):
-        return False
-    # The server runs. Its admin API always replies with JSON, unless it cannot be imported. The call is
-    # repeated, because the first one may have met a restart.
-    try:
-        server.call("GET", "status")
-    except CommandFailed as again:
-        return not isinstance(again, Refusal)
-    return False
-
-
-def _is_live(server: BlockingClient) -> bool:
-    """Whether BleepStore answers. Another web server may accept any path."""
-    try:
-        return server.request("GET", "/_bleepstore/health/live") == b'{"status":"live"}'
-    except CommandFailed:
-        return False
-
-
-def _failure(call: Callable[[], object]) -> str:
-    """The error of a call. Empty if it succeeds."""
-    try:
-        call()
-    except CommandFailed as error:
-        return str(error)
-    return ""
-
-
-def _network_error(error: CommandFailed) -> BaseException | None:
-    return error.__cause__ and error.__cause__.__cause__
 
 
 def _settings(options: Namespace) -> Settings:

@@ -36,7 +36,7 @@ def _show(reply: Json) -> Iterator[Shown]:
         for bucket in reply["buckets"]
     ]
     yield table(("BUCKET", "OWNER", *HEAD), rows, right=(2, 3, 4))
-    if sources := [bucket for bucket in reply["buckets"] if bucket.get("snapshots")]:  # older servers omit it
+    if sources := [bucket for bucket in reply["buckets"] if bucket["snapshots"]]:
         rows = [
             (bucket["name"], names.get(bucket["owner"], bucket["owner"]), *_snapshot_cells(bucket))
             for bucket in sources

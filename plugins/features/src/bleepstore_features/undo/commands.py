@@ -68,7 +68,7 @@ def run(options: Namespace) -> int:
             reply = server.call("POST", *path, content={**content, "dry_run": False})
             if not options.json:
                 print_shown("", *_show(reply, done=True))
-                if between := reply.get("between_runs"):
+                if between := reply["between_runs"]:
                     state = (
                         format_time(between, milliseconds=True)
                         if reply["before"]

@@ -54,7 +54,7 @@ def _users(server: BlockingClient) -> list[dict[str, Any]]:
     try:
         users = _users_with_details(server)
     except Refusal as refusal:
-        if refusal.code not in ("AccessDenied", "InvalidAction"):
+        if refusal.code != "AccessDenied":
             raise
         users = _users_from_lists(server)
     names = [text(user, "{*}UserName") for user, _ in users]

@@ -109,16 +109,11 @@ def _typed_secret() -> str:
 def create_key(server: BlockingClient, user: str, requested: dict[str, str]) -> Keys:
     """Create a key with the parameters of :func:`requested_key`. Raises CommandFailed.
 
-    AddAccessKey is called only if necessary, because older servers lack it and it needs a further permission.
+    AddAccessKey is called only if necessary, because it needs a further permission.
     """
     try:
         reply = server.iam("AddAccessKey" if requested else "CreateAccessKey", UserName=user, **requested)
     except Refusal as refusal:
-        if refusal.code == "InvalidAction":
-            raise CommandFailed(
-                f"{server.endpoint} does not support custom access keys, or keys with an expiry or a policy: "
-                "upgrade it"
-            ) from refusal
         if requested or refusal.code != "LimitExceeded":
             raise
         try:

@@ -78,7 +78,7 @@ def _first_command(keys: Keys, server: BlockingClient) -> str | None:
     client = Client(transport, keys.access_key, secret_key, region, session_token=keys.token)
     try:
         own = server.run(client.own_folders())
-    except ClientError:  # an earlier release lacks the call
+    except ClientError:  # for example, the plugin admin is disabled
         return None
     target = own.upload_path()
     return own.list_command() or (target and f"aws s3 cp FILE {shlex.quote(f's3://{target}')}")

@@ -6,7 +6,7 @@ import json
 from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
 
 from bleepstore.auth.users.built_in_policies import document
-from bleepstore.client.blocking import BlockingClient, Refusal, text
+from bleepstore.client.blocking import BlockingClient, text
 from bleepstore.secret import Secret
 from bleepstore.settings import Duration
 from bleepstore.terminal import CommandFailed, format_time, print_error
@@ -55,14 +55,7 @@ def run(server: BlockingClient, options: Namespace) -> None:
     parameters = {"RoleSessionName": options.name, "DurationSeconds": str(options.duration // 1000)}
     parameters |= _policies(server, options)
     caller = text(server.sts("GetCallerIdentity"), "{*}Arn")
-    try:
-        reply = server.sts("AssumeRole", **parameters)
-    except Refusal as refusal:
-        if refusal.code in ("InvalidAction", "NotImplemented"):
-            raise CommandFailed(
-                f"{server.endpoint} does not support temporary credentials: upgrade it"
-            ) from refusal
-        raise
+    reply = server.sts("AssumeRole", **parameters)
     keys = Keys(
         name=options.name,
         access_key=text(reply, ".//{*}AccessKeyId"),

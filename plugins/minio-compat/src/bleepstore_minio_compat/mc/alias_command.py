@@ -11,7 +11,7 @@ from bleepstore_minio_compat.mc.messages import Failure, Output
 from bleepstore_minio_compat.mc.targets import Target
 
 BUILT_VALUES = {"api": ("Signature V4", "s3v4"), "path": ("path style", "auto", "on")}
-"""What each option is fixed to, and the values that ask for this. Release 0.4 accepted all values."""
+"""What each option is fixed to, and the values that ask for this. Other values cause only a note."""
 
 
 def set_alias(invocation: Invocation, output: Output) -> None:

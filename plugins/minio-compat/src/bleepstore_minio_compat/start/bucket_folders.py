@@ -3,7 +3,7 @@
 The folders stay, because such a command creates them again at each start. The file :data:`PENDING` has their
 names until the first server is ready. So a first start that is killed after it has created the database does
 not lose them. The file :data:`SEEN` has the names of the folders that are no longer new, so that a deleted
-bucket does not return. Stores of ``serve`` and of earlier releases have no such file and no new folders.
+bucket does not return. A store without this file, such as one of ``serve``, has no new folders.
 """
 
 from __future__ import annotations

@@ -35,7 +35,6 @@ EXCLUSIONS = {
     "delete_marker": "as delete markers",
     "lifecycle_marker": "as delete markers from lifecycle rules",
     "replica": "as replicas (see --replicas)",
-    "unknown": "for reasons that the server does not report",
 }
 """The reasons for which versions are not compared, with their words in the summary."""
 REPAIRS = ("queued", "not_repairable")
@@ -124,8 +123,7 @@ def _pages(server: BlockingClient, options: Namespace) -> Iterator[Json]:
 def _add(total: Total, page: Json, options: Namespace) -> None:
     """Print the findings of a page, and count them."""
     total.counts.update(page["counts"])
-    reasons = page.get("exclusions", {"unknown": page["counts"]["excluded"]})  # an earlier release has none
-    total.exclusions += Counter(reasons)
+    total.exclusions += Counter(page["exclusions"])
     total.error = page["error"]
     for finding in page["findings"]:
         total.counts.update([finding["kind"]] if finding["kind"] in PROBLEMS else [])
