@@ -292,8 +292,6 @@ class App:
                 raise StartFailed(reason)
         for line in (*replacements, *self._manager.notices):
             log.warning("%s", line)
-        for plugin in self._hooks.earlier_readers():
-            log.info("unknown sub-resources and headers are ignored, because plugin %s may read them", plugin)
 
     async def open(self, *, create: bool = False, claim: Claim = False, shared: bool = False) -> None:
         """Open only the engines, for a command: see :func:`open_store`. Raises StartFailed."""

@@ -18,8 +18,6 @@ class ThirdParties(NamedTuple):
     operations: Container[str] = ()
     """The names of their operations."""
     have_wrappers: bool = False
-    predate_refusals: bool = False
-    """Whether one has a wrapper or an authenticator from the time when all unknown names were ignored."""
 
 
 class Registry(NamedTuple):

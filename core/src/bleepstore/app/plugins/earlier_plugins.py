@@ -11,9 +11,6 @@ from bleepstore.exchange import Operation
 if TYPE_CHECKING:
     from starlette.routing import BaseRoute
 
-LAST_WITHOUT_REFUSALS = (2, 6)
-"""Up to this version, the server ignored all query names and headers that it did not know."""
-
 
 def choose_operations(
     manager: Manager, rows: Sequence[tuple[str, Operation]]

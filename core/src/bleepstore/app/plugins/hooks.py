@@ -13,7 +13,6 @@ import pluggy
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.plugins.discovery import remedy
 from bleepstore.app.plugins.earlier_plugins import (
-    LAST_WITHOUT_REFUSALS,
     choose_operations,
     order_routes,
 )
@@ -131,11 +130,6 @@ class Hooks:
             raise StartFailed(f"two event sinks are named {shared!r}")
         return [sink for _, sink in sinks]
 
-    def earlier_readers(self) -> Sequence[str]:
-        """The plugins whose wrapper or authenticator may read a name and leave it in the request."""
-        plugins = self._third_parties("exchange_wrappers") | self._third_parties("authenticators")
-        return sorted(name for name in plugins if self._manager.written_for(name) <= LAST_WITHOUT_REFUSALS)
-
     def _third_parties(self, hook: str) -> set[str]:
         return {one.plugin_name for one in self._implementations(hook)} - self._manager.built_ins
 
@@ -186,7 +180,7 @@ class Hooks:
         chosen = cache(lambda: self._admin_calls(context))
         may_share = self.has_foreign_admin_calls()
         have_wrappers = bool(self._third_parties("exchange_wrappers"))
-        third_parties = ThirdParties(self._added_operations, have_wrappers, bool(self.earlier_readers()))
+        third_parties = ThirdParties(self._added_operations, have_wrappers)
         return (
             Registry(cache(built_in_operations), listings, third_parties),
             CallRegistry(

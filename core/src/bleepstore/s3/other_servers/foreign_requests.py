@@ -59,8 +59,8 @@ _UNSIGNED_STS = (
 def may_be_foreign(x: Exchange) -> bool:
     """Whether the table may refuse a name of a request, and its operation is one of S3 without such a name.
 
-    It runs for each request, so it first looks only for parts of names. The operations of plugins handle the
-    names themselves.
+    It runs for each request, so it first looks only for parts of names. An operation of a plugin handles the
+    names itself, except an unknown sub-resource if no query name has selected it.
     """
     headers = x.headers
     query = x.query
@@ -92,7 +92,9 @@ def may_be_foreign(x: Exchange) -> bool:
         return False
     if any(header_rule(name) is not KNOWN for name in row.headers):
         return False
-    return any(row.name == known.name for known in x.services.shared[Registry].built_in_operations())
+    if any(row.name == known.name for known in x.services.shared[Registry].built_in_operations()):
+        return True
+    return not row.query and _subresource(x, ()) is not None
 
 
 def _has_unknown(headers: Mapping[str, str]) -> bool:
@@ -125,8 +127,10 @@ def _subresource(x: Exchange, own: tuple[str, ...]) -> str | None:
     if (is_read or is_form) and "authorization" not in x.headers:
         return None
     known = _listing_names(x, own)
-    if (table := x.services.shared.get(OperationTable)) is not None:
-        known |= table.names if is_read or not own else table.names - table.subresources
+    table = x.services.shared.get(OperationTable)
+    if table is not None and (is_read or not own):
+        # The further query names of a plugin's row select nothing by themselves, so they stay unknown.
+        known |= table.subresources
     return next((name for name in names if name not in known), None)
 
 
@@ -157,8 +161,10 @@ def _objections(x: Exchange) -> Iterator[tuple[Rule, str, str]]:
 def _is_refused(x: Exchange, rule: Rule, value: str) -> bool:
     if rule.passes(x, value):
         return False
-    plugins = x.services.shared[Registry].third_parties
-    return not (rule.is_default and (plugins.predate_refusals or x.operation.name in plugins.operations))
+    if rule is SUBRESOURCE and not x.operation.query:
+        return True
+    is_of_plugin = x.operation.name in x.services.shared[Registry].third_parties.operations
+    return not (rule.is_default and is_of_plugin)
 
 
 async def answer_foreign(handler: Handler, x: Exchange) -> Reply:
@@ -212,8 +218,7 @@ def refuse_foreign_method(x: Exchange) -> None:
         raise refusal(SOFT_DELETE, "sub-resource", "restore")
     if is_for_bucket and x.method == "PATCH" and content_type == "application/json":
         raise refusal(BUCKET_PATCH, "method", "PATCH")
-    unknown = _subresource(x, ())
-    if unknown and not x.services.shared[Registry].third_parties.predate_refusals:
+    if unknown := _subresource(x, ()):
         raise refusal(SUBRESOURCE, "sub-resource", unknown)
 
 
