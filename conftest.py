@@ -27,9 +27,6 @@ with suppress(ModuleNotFoundError):
 with suppress(ModuleNotFoundError):
     preloading.cache_entry_points()
 
-# Other conftest.py files register single kits, and pytest warns if a module was imported before that.
-pytest.register_assert_rewrite("bleepstore.testing")
-
 
 @pytest.hookimpl(trylast=True)
 def pytest_configure() -> None:

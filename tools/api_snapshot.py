@@ -1,7 +1,7 @@
 """Records the published API for plugins, and finds changes that break plugins.
 
-``python tools/api_snapshot.py`` writes ``specs/api-snapshot.json``. It refuses this if the API has changed
-incompatibly and the major number of ``bleepstore.plugin.API_VERSION`` is still the same.
+``python tools/api_snapshot.py`` writes ``specs/api-snapshot.json``. The tests of releases compare it
+with the snapshot of the last release.
 
 griffe finds changes that break callers, for example a removed name or a new required parameter. In addition,
 this script finds changes that break plugins which *implement* a contract: a changed or a new abstract method.
@@ -14,16 +14,13 @@ import functools
 import json
 import logging
 import re
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import griffe
-from bleepstore.old_names.renamed_modules import RENAMED
 from bleepstore.plugin import API_VERSION
 from bleepstore_testing.kits.published import PUBLISHED, PUBLISHED_FUNCTIONS
-from forwarding_files import source_module, targets
 
 ROOT = Path(__file__).parent.parent
 SOURCES = [ROOT / "core" / "src", *sorted(ROOT.glob("plugins/*/src"))]
@@ -34,7 +31,7 @@ HARMLESS = {
 }
 """Changes that break no plugin. A hook gets only the arguments that it names. Only pytest calls fixtures."""
 PARTS = ("EventReads", "UsageReads", "VersionReads")
-"""Base classes that divide a long class into files. Their members are recorded with that class."""
+"""Base classes that only divide a long class into files."""
 PRIVATE_BASES = ("Value", "HashableValue")
 """They only provide the methods that each dataclass has."""
 LABELS = {"abstractmethod", "async", "dataclass", "property"}
@@ -43,24 +40,27 @@ Json = dict[str, Any]
 
 @functools.cache
 def _packages() -> griffe.ModulesCollection:
-    """The core and the packages to which it forwards, read by griffe. This takes seconds."""
+    """The core and the test tools that it re-exports, read by griffe. This takes seconds."""
     logging.getLogger("griffe").setLevel(logging.ERROR)
     loader = griffe.GriffeLoader(search_paths=SOURCES, allow_inspection=False)
-    parts = {target.partition(".")[0] for target in targets().values()}
-    for name in (*sorted(parts), "bleepstore"):
-        loader.load(name)
+    loader.load("bleepstore_testing")
+    loader.load("bleepstore")
     loader.resolve_aliases()
     return loader.modules_collection
 
 
 def _source(name: str) -> Any:
-    """The definition of a name below ``bleepstore``, which can be old or forwarded. Raises KeyError."""
-    full_name = f"bleepstore.{name}"
-    return _packages()[source_module(RENAMED.get(full_name, full_name))]
+    """The definition of a name below ``bleepstore``."""
+    # griffe does not follow the conditional ``import *`` of the pytest plugin.
+    if name == "pytest_plugin":
+        return _packages()["bleepstore_testing.fixtures.pytest_plugin"]
+    return _packages()[f"bleepstore.{name}"]
 
 
-SUBCLASSES = {"dict[type[Any], Any]": "SharedState"}
-"""Types of attributes that became a subclass without new behavior."""
+@functools.cache
+def _published_paths() -> frozenset[str]:
+    """Where the members of the published modules are defined."""
+    return frozenset(member.path for name in PUBLISHED for _, member in _members(_source(name)))
 
 
 def snapshot() -> Json:
@@ -71,44 +71,6 @@ def snapshot() -> Json:
         module = modules.setdefault(name, {"kind": "module", "members": {}})
         module["members"][function] = _pruned(_source(path).final_target)
     return {"api_version": list(API_VERSION), "modules": modules}
-
-
-def as_published(recorded: Json) -> Json:
-    """The snapshot of the present sources, with the names of a recorded one: also old and inherited names."""
-    modules = {}
-    for name, module in recorded["modules"].items():
-        try:
-            members = _source(name).members
-        except KeyError:
-            members = {}
-        modules[name] = {
-            **module,
-            "members": {
-                key: _like(members[key], tree)
-                for key, tree in _renamed(name, module["members"]).items()
-                if key in members
-            },
-        }
-    return {"api_version": list(API_VERSION), "modules": modules}
-
-
-def _renamed(name: str, members: Json) -> Json:
-    """Members of a recorded module, with the new names of submodules that can be imported by both names."""
-    return {
-        RENAMED.get(f"bleepstore.{name}.{key}", key).rpartition(".")[2]: tree for key, tree in members.items()
-    }
-
-
-def _like(found: griffe.Object | griffe.Alias, recorded: Json) -> Json:
-    """The compared properties of an object. Includes inherited members that the recorded object had
-    itself."""
-    thing = found.final_target if isinstance(found, griffe.Alias) else found
-    tree = _pruned(thing)
-    if isinstance(thing, griffe.Class):
-        for name, member in thing.inherited_members.items():
-            if name in recorded.get("members", ()):
-                tree["members"].setdefault(name, _pruned(member.final_target))
-    return tree
 
 
 def dump(taken: Json) -> str:
@@ -143,12 +105,15 @@ def _pruned(thing: griffe.Object) -> Json:
 
 
 def _members(thing: griffe.Object) -> Iterator[tuple[str, griffe.Object]]:
-    """The public members. Imported names belong to their own module, except those in ``__all__``."""
+    """The public members. Imported names belong to their own module, except those in ``__all__``.
+
+    A class also has the members of its private base classes, which are recorded nowhere else.
+    """
     exports = thing.exports or () if isinstance(thing, griffe.Module) else ()
     members = dict(thing.members)
     for base in thing.resolved_bases if isinstance(thing, griffe.Class) else ():
-        if base.name in PARTS:
-            members = base.members | members
+        if base.path not in _published_paths() and base.name not in PRIVATE_BASES:
+            members = dict(_members(base)) | members
     for name, found in members.items():
         private = name.startswith("_") and name not in ("__init__", "__call__", "__aiter__")
         if (
@@ -158,11 +123,7 @@ def _members(thing: griffe.Object) -> Iterator[tuple[str, griffe.Object]]:
         ):
             continue
         member = found.final_target if isinstance(found, griffe.Alias) else found
-        if isinstance(member, griffe.Module):
-            if not thing.path.startswith("bleepstore_testing.kits."):
-                continue
-            yield name, member
-        elif name != "pytestmark":
+        if not isinstance(member, griffe.Module) and name != "pytestmark":
             yield name, member
 
 
@@ -196,7 +157,7 @@ def incompatible(old: Json, new: Json) -> list[str]:
         if name not in new["modules"]:
             found.append(f"bleepstore.{name} is no longer published")
             continue
-        now, was = new["modules"][name], {**was, "members": _renamed(name, was["members"])}
+        now = new["modules"][name]
         for breakage in griffe.find_breaking_changes(_module(name, was), _module(name, now)):
             if breakage.kind not in HARMLESS.get(name, ()):
                 found.append(f"bleepstore.{name}.{_explained(breakage)}")
@@ -227,10 +188,10 @@ def _explained(breakage: griffe.Breakage) -> str:
 
 
 def _is_compatible(old: str | None, new: str | None) -> bool:
-    """Whether an attribute has its old type or a subclass, or is a Literal with further values."""
+    """Whether an attribute has its old type, or is a Literal with further values."""
     if old and new and old.startswith("Literal[") and new.startswith(f"{old.removesuffix(']')}, "):
         return True
-    return new in (old, SUBCLASSES.get(old or ""))
+    return new == old
 
 
 def _beyond(old: Json, new: Json) -> Iterator[str]:
@@ -273,22 +234,5 @@ def _signature(tree: Json) -> str:
     return f"{labels}({', '.join(given)}) -> {tree['returns']}"
 
 
-def main() -> int:
-    """Write the snapshot, unless it would break plugins."""
-    new = snapshot()
-    if SNAPSHOT.exists():
-        old = json.loads(SNAPSHOT.read_text(encoding="utf-8"))
-        broken = incompatible(old, new)
-        if broken and old["api_version"][0] == new["api_version"][0]:
-            sys.stderr.write(
-                "\n".join(
-                    [*broken, "", "These changes break plugins: increase the major number of API_VERSION.\n"]
-                )
-            )
-            return 1
-    SNAPSHOT.write_text(dump(new), encoding="utf-8", newline="\n")
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    SNAPSHOT.write_text(dump(snapshot()), encoding="utf-8", newline="\n")

@@ -22,13 +22,9 @@ NAME_IN_ENGINE = re.compile(r"(bleepstore\.|\.*)sqlite\.[\w.:]*")
 
 
 class HiddenEngine(Contract):
-    """All modules in ``sqlite/`` are the engine, except ``shared_modules``, which obey the rule themselves.
-
-    The strings in the module ``old_names`` are not checked.
-    """
+    """All modules in ``sqlite/`` are the engine, except ``shared_modules``, which obey the rule too."""
 
     shared_modules = fields.SetField(subfield=fields.StringField())
-    old_names = fields.StringField()
 
     def check(self, graph: ImportGraph, verbose: bool) -> ContractCheck:
         """The metadata has one line for each mistake."""
@@ -39,8 +35,7 @@ class HiddenEngine(Contract):
         mistakes = []
         for module in sorted(kernel):
             used = graph.find_modules_directly_imported_by(module) & engine
-            if module != self.old_names:
-                used.update(_uses_outside_graph(_source(module)))
+            used.update(_uses_outside_graph(_source(module)))
             mistakes += [f"{module} uses {name}: ask config.built_in_engine" for name in sorted(used)]
         return ContractCheck(kept=not mistakes, metadata={"mistakes": mistakes})
 

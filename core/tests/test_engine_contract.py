@@ -18,7 +18,7 @@ def is_kept(monkeypatch, importer=KERNEL, imported=SHARED, source=""):
         graph.add_module(module)
     graph.add_import(importer=importer, imported=imported)
     monkeypatch.setattr(engine_contract, "_source", lambda module: source)
-    options = {"shared_modules": [SHARED], "old_names": "bleepstore.old_names"}
+    options = {"shared_modules": [SHARED]}
     return engine_contract.HiddenEngine("engine", {}, options).check(graph, verbose=False).kept
 
 

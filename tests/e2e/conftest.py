@@ -1,4 +1,4 @@
-"""The S3 conformance kit (``bleepstore.testing.s3``) against a server started here, or one that is there.
+"""The S3 conformance kit against a server started here, or one that is there.
 
 Each ``test_AREA.py`` is an area of the kit, imported.
 
@@ -39,11 +39,9 @@ from tests.support.shell import isolate
 for folder in ("core/src", "plugins/testing/src"):
     sys.path.append(str(Path(__file__).parents[2] / folder))
 
-pytest.register_assert_rewrite("bleepstore.testing.s3")
-
-from bleepstore.testing.s3.fixtures import *  # noqa: E402, F403
-from bleepstore.testing.s3.target import Account as KitAccount  # noqa: E402
-from bleepstore.testing.s3.target import Target  # noqa: E402
+from bleepstore_testing.kits.s3.fixtures import *  # noqa: E402, F403
+from bleepstore_testing.kits.s3.target import Account as KitAccount  # noqa: E402
+from bleepstore_testing.kits.s3.target import Target  # noqa: E402
 
 from tests.e2e.guards import PREFIX_VARIABLE, GuardedLedger, checked_prefix  # noqa: E402
 

@@ -3,4 +3,4 @@
 The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/copies.py``.
 """
 
-from bleepstore.testing.s3.areas.copies import *
+from bleepstore_testing.kits.s3.areas.copies import *

@@ -3,4 +3,4 @@
 The tests are in ``plugins/testing/src/bleepstore_testing/kits/s3/areas/cors.py``.
 """
 
-from bleepstore.testing.s3.areas.cors import *
+from bleepstore_testing.kits.s3.areas.cors import *

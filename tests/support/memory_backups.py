@@ -22,9 +22,6 @@ from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Blob, OutOfSpace
 from bleepstore.testing.memory import MemoryBackend
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Held, Upstream
-from bleepstore.testing.metadata.kit_store import Store
 from bleepstore_backup.settings import BackupSettings
 from bleepstore_backup.targets.database_files import rebuild
 from bleepstore_backup.targets.files import TargetFiles, blob_file
@@ -35,6 +32,9 @@ from bleepstore_backup.targets.saved_blobs import SavedBlobs
 from bleepstore_backup.targets.saving.run import Run
 from bleepstore_backup.targets.saving.source_store import Source
 from bleepstore_backup.targets.upkeep.after_run import Upkeep
+from bleepstore_testing.kits.metadata.kit_store import Store
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Held, Upstream
 
 HOUR = DAY // 24
 URL = "memory://backups"

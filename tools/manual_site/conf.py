@@ -19,7 +19,6 @@ from sphinx import addnodes
 from sphinx.application import Sphinx
 
 sys.path.insert(0, str(Path(__file__).parent))
-sys.path.append(str(Path(__file__).parents[1]))  # the extension imports forwarding_files
 
 project = html_title = "BleepStore"
 root_doc = "docs/README"

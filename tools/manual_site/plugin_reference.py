@@ -15,12 +15,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from importlib import import_module
 from itertools import groupby
+from types import ModuleType
 from typing import Any
 
 from bleepstore.optional.own_packages import is_built_in
-from bleepstore_testing.kits.published import may_import
+from bleepstore_testing.kits.published import PUBLISHED
 from docutils import nodes
-from forwarding_files import public_module, source_module
 from sphinx import addnodes
 from sphinx.application import Sphinx
 from sphinx.pycode import ModuleAnalyzer
@@ -62,12 +62,11 @@ def definitions(module: str) -> Mapping[str, ast.stmt]:
 def defining_module(module: str, name: str) -> str:
     """The module whose source defines a name that ``module`` has, possibly by an import."""
     member = getattr(import_module(module), name)
-    for candidate in (source_module(module), *sorted(sys.modules)):
-        is_source = is_built_in(candidate) and candidate == source_module(candidate)
-        names = vars(sys.modules[candidate]) if is_source else {}
+    for candidate in (module, *sorted(sys.modules)):
+        names = vars(sys.modules[candidate]) if is_built_in(candidate) else {}
         if name in names and names[name] is member and name in definitions(candidate):
             return candidate
-    return source_module(module)
+    return module
 
 
 def constant_lines(name: str, home: str) -> Iterator[str]:
@@ -89,7 +88,6 @@ def constant_lines(name: str, home: str) -> Iterator[str]:
 def class_lines(name: str, home: str, members: Mapping[str, Any]) -> Iterator[str]:
     """A class, with the attributes that autodoc omits because only ``__init__`` sets them."""
     cls = getattr(sys.modules[home], name)
-    cls.__module__ = home  # some classes name their package, whose file lacks the docstrings of the fields
     yield from (f".. autoclass:: {name}", ":members:", ":undoc-members:")
     yield ":special-members: __call__, __aiter__"
     if public_bases(cls):
@@ -113,12 +111,9 @@ def module_section(module: str, published: Modules) -> Iterator[str]:
     """The paragraphs of a module. A name that another published module defines becomes a link."""
     yield f".. automodule:: {module}"
     homes = {name: defining_module(module, name) for name in published[module]}
-    public_homes = {name: public_module(home) for name, home in homes.items()}
-    imported = [
-        name for name, home in public_homes.items() if home != module and name in published.get(home, ())
-    ]
+    imported = [name for name, home in homes.items() if home != module and name in published.get(home, ())]
     if imported:
-        links = ", ".join(f":obj:`~{public_homes[name]}.{name}`" for name in imported)
+        links = ", ".join(f":obj:`~{homes[name]}.{name}`" for name in imported)
         yield f"You can also import these names from this module: {links}."
     lines = {name: getattr(definitions(home).get(name), "lineno", 0) for name, home in homes.items()}
     for name in sorted(homes.keys() - imported, key=lambda name: (homes[name], lines[name], name)):
@@ -159,10 +154,17 @@ def add_to_navigation(app: Sphinx, name: str, source: list[str]) -> None:
 
 
 def is_public(cls: type) -> bool:
-    package, _, name = f"{public_module(cls.__module__)}.{cls.__name__}".partition(".")
-    if package == "bleepstore":
-        return may_import(name)
-    return not is_built_in(package)
+    """Whether a class is from another project, or a published module has it."""
+    if not is_built_in(cls.__module__):
+        return True
+    modules = (import_module(f"bleepstore.{name}") for name in PUBLISHED)
+    return any(cls.__name__ in getattr(module, "__all__", ()) or _defines(module, cls) for module in modules)
+
+
+def _defines(module: ModuleType, cls: type) -> bool:
+    """Whether a class is in this module, or in a submodule from which this package imports it."""
+    is_inside = f"{cls.__module__}.".startswith(f"{module.__name__}.")
+    return is_inside and hasattr(module, cls.__name__)
 
 
 def public_bases(cls: type) -> Sequence[type]:

@@ -18,8 +18,8 @@ from bleepstore.metadata.commands import CompleteUpload, CopyObject
 from bleepstore.objects import blob_checks, rekeying
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.storage import BlobMissing
-from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
+from bleepstore_testing.kits.metadata.kit_store import source_of
 
 from core.tests.upkeep.task_fixtures import bucket, make_engine, services, storage, store
 

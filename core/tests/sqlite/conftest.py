@@ -12,8 +12,6 @@ from bleepstore.sqlite.engine import SqliteEngine
 
 from core.tests.sqlite.scripted_store import ScriptedStore
 
-pytest.register_assert_rewrite("bleepstore.testing.metadata")
-
 
 class Database(sqlite3.Connection):
     """Closes itself when it is no longer referenced, because Python 3.13 warns about open connections."""

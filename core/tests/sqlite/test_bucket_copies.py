@@ -27,7 +27,7 @@ from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.metadata.restore_commands import SettleRestores, StartRestore
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.apply.overhead import OF_VERSION
-from bleepstore.testing.metadata.kit_store import OWNER, refused
+from bleepstore_testing.kits.metadata.kit_store import OWNER, refused
 
 from core.tests.sqlite.engine_store import store_of
 

@@ -13,7 +13,7 @@ from bleepstore.sqlite.checksums.backfill import FillChecksums
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.integrity import damaged_metadata
 from bleepstore.testing.metadata import Store
-from bleepstore.testing.metadata.version_tests import set_versioning
+from bleepstore_testing.kits.metadata.version_tests import set_versioning
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

@@ -7,11 +7,11 @@ import pytest
 from bleepstore.metadata import MetadataEngine
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import MetadataKit
-from bleepstore.testing.metadata.object_tests import ObjectTests
-from bleepstore.testing.metadata.race_tests import RaceTests
-from bleepstore.testing.metadata.search_tests import SearchTests
-from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
-from bleepstore.testing.metadata.watch_tests import WatchTests
+from bleepstore_testing.kits.metadata.object_tests import ObjectTests
+from bleepstore_testing.kits.metadata.race_tests import RaceTests
+from bleepstore_testing.kits.metadata.search_tests import SearchTests
+from bleepstore_testing.kits.metadata.upkeep_tests import UpkeepTests
+from bleepstore_testing.kits.metadata.watch_tests import WatchTests
 
 
 @pytest.mark.ci

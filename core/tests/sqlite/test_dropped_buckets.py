@@ -10,7 +10,7 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.watch_commands import WatchBucket
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.metadata.kit_store import START, Store, refused
+from bleepstore_testing.kits.metadata.kit_store import START, Store, refused
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

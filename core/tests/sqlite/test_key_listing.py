@@ -12,7 +12,7 @@ from bleepstore.sqlite.integrity import is_damage
 from bleepstore.sqlite.listings import key_listing
 from bleepstore.sqlite.listings.key_listing import objects_page, uploads_page
 from bleepstore.sqlite.rows import dump_attributes
-from bleepstore.testing.metadata.listing_tests import model_listing, names
+from bleepstore_testing.kits.metadata.listing_tests import model_listing, names
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 

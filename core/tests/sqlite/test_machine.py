@@ -12,7 +12,7 @@ from bleepstore.metadata import BucketRecord, ObjectRecord, Reason, Refused, Upl
 from bleepstore.metadata.commands import Condition
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.testing.metadata import Store
-from bleepstore.testing.metadata.listing_tests import model_listing, names
+from bleepstore_testing.kits.metadata.listing_tests import model_listing, names
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule

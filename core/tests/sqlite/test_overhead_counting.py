@@ -10,7 +10,7 @@ from bleepstore.metadata.commands import PutBucketDocument, SetQuota
 from bleepstore.sqlite.apply import usage_counters
 from bleepstore.sqlite.maintenance import overhead_counting
 from bleepstore.testing.metadata import Store
-from bleepstore.testing.metadata.kit_store import refused
+from bleepstore_testing.kits.metadata.kit_store import refused
 
 from core.tests.sqlite.engine_store import store_of
 from tests.support.waiting import async_wait_for

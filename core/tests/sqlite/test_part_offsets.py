@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.metadata.commands import Content
-from bleepstore.testing.metadata.native_layout_tests import begin, completion, published, reserve
+from bleepstore_testing.kits.metadata.native_layout_tests import begin, completion, published, reserve
 
 from core.tests.sqlite.engine_store import store_of
 

@@ -8,8 +8,8 @@ from bleepstore.metadata import Search
 from bleepstore.metadata.word_search import fold
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.sqlite.listings import key_search
-from bleepstore.testing.metadata.kit_store import KitBase
-from bleepstore.testing.metadata.search_tests import ORDERS, _all
+from bleepstore_testing.kits.metadata.kit_store import KitBase
+from bleepstore_testing.kits.metadata.search_tests import ORDERS, _all
 
 
 @pytest.mark.parametrize(

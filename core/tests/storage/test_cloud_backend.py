@@ -6,7 +6,7 @@ import pytest
 from bleepstore.storage import BlobMissing, StoreMismatch, TokenMismatch
 from bleepstore.storage.cloud_backend import CloudBackend
 from bleepstore.storage.threads import Calls
-from bleepstore.testing.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 
 from core.tests.storage.blocking_service import faults
 

@@ -12,9 +12,9 @@ from bleepstore.metadata.commands import PutBucketDocument, SetQuota
 from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.pacer import SHARE, Pacer
 from bleepstore.sqlite.feature_reads import copy_quota
-from bleepstore.testing.metadata.kit_store import refused
 from bleepstore.upkeep import bucket_copying, plugin
 from bleepstore.upkeep.bucket_copying import GIVEN_UP, begin_copy, copy_rows, drop_rows, finish_all
+from bleepstore_testing.kits.metadata.kit_store import refused
 
 from core.tests.upkeep.test_tasks import tasks_of
 from tests.support.waiting import async_wait_for

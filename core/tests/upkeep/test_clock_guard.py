@@ -10,9 +10,9 @@ from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.monitoring.clock_guard import DOCUMENT, ClockGuard, guard_clock
 from bleepstore.settings import ServerSettings, Settings
 from bleepstore.sqlite.unused_store import is_unused
-from bleepstore.testing.metadata.kit_store import START
 from bleepstore.upkeep.cleanup import expire_uploads
 from bleepstore.upkeep.due_work import is_expiry_paused
+from bleepstore_testing.kits.metadata.kit_store import START
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 TWENTY_YEARS = 7300 * DAY

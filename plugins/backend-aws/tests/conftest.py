@@ -15,10 +15,6 @@ from bleepstore_backend_aws.settings import AwsSettings
 from tests.support.emulators import native_writes
 from tests.support.emulators.aws import BUCKET, KEYS, UPSTREAMS, Endpoint, settings
 
-pytest.register_assert_rewrite(
-    "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"
-)
-
 _numbers = itertools.count(1)
 _honoured: dict[str, preconditions.Honoured] = {}
 _session = functools.cache(boto3.Session)

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 from bleepstore.storage import Blob
-from bleepstore.testing.native_storage import objects
 from bleepstore_backend_aws import names
+from bleepstore_testing.kits.native_storage import objects
 
 from tests.support.emulators.aws_kit import AwsKit
 

@@ -8,10 +8,6 @@ from bleepstore_backend_azure.settings import AzureSettings
 
 from tests.support.emulators.azurite import azurite, connection_string
 
-pytest.register_assert_rewrite(
-    "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"
-)
-
 
 @pytest.fixture
 def anyio_backend() -> str:

@@ -8,10 +8,6 @@ from bleepstore.storage.watched import Seen
 from bleepstore_backend_files.backend import FilesBackend
 from bleepstore_backend_files.settings import FilesSettings
 
-pytest.register_assert_rewrite(
-    "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"
-)
-
 
 @pytest.fixture
 def anyio_backend() -> str:

@@ -7,10 +7,6 @@ from bleepstore_backend_gcp.settings import GcpSettings
 from tests.support.emulators.gcp import BUCKET, fake_gcs
 from tests.support.emulators.gcp_stub import Stub, strict
 
-pytest.register_assert_rewrite(
-    "bleepstore.testing.storage", "bleepstore.testing.native_storage", "bleepstore.testing.plugin_hygiene"
-)
-
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Expect tests to fail that an upstream cannot pass. If one passes, pytest reports it."""

@@ -12,8 +12,6 @@ from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backend_local.disk_commands import adding
 from bleepstore_backend_local.disks.moving import disk_content, drain
 
-pytest.register_assert_rewrite("bleepstore.testing.storage", "bleepstore.testing.plugin_hygiene")
-
 
 @pytest.fixture
 def anyio_backend() -> str:

@@ -28,10 +28,10 @@ from bleepstore.metadata.commands import (
 from bleepstore.settings import MetadataSettings, Settings, UpkeepSettings
 from bleepstore.sqlite.checksums.row_checksums import maintain_checksums
 from bleepstore.sqlite.copying import copy_database
-from bleepstore.testing.metadata.kit_store import source_of
 from bleepstore.upkeep.cleanup import remove_garbage
 from bleepstore_backup import backup as backup_module
 from bleepstore_backup import blobs as blobs_module
+from bleepstore_testing.kits.metadata.kit_store import source_of
 from bleepstore_upkeep.scrubbing.scrub import Finding, Scrub
 
 pytestmark = pytest.mark.anyio

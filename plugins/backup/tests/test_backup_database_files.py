@@ -5,11 +5,11 @@ from dataclasses import MISSING, fields, replace
 
 import pytest
 from bleepstore.storage import Damaged
-from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore_backup.targets import database_files
 from bleepstore_backup.targets.database_files import PAGE, PIECE, hashes_of, pieces_of, rebuild
 from bleepstore_backup.targets.files import TargetFiles, whole
 from bleepstore_backup.targets.points import Point
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 
 pytestmark = pytest.mark.anyio
 BASE = random.Random(0).randbytes(5 * PAGE)

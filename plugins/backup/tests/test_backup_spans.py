@@ -4,9 +4,9 @@ import random
 
 import pytest
 from bleepstore.storage import Blob, Damaged
-from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore_backup.targets.files import TargetFiles, blob_file, whole
 from bleepstore_backup.targets.saved_blobs import FAR, SavedBlobs
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 
 pytestmark = pytest.mark.anyio
 

@@ -7,8 +7,6 @@ import pytest
 from bleepstore_metadata_raft.log.log_contract import Generation, Log, LogStatus, LogTruncated, LogUnavailable
 from bleepstore_metadata_raft.replication import writer
 
-pytest.register_assert_rewrite("bleepstore.testing.metadata")
-
 
 @pytest.fixture
 def anyio_backend() -> str:

@@ -16,17 +16,17 @@ from bleepstore.metadata import (
 from bleepstore.metadata import commands as c
 from bleepstore.sqlite import engine as sqlite_engine
 from bleepstore.testing.metadata import MetadataKit
-from bleepstore.testing.metadata.object_tests import ObjectTests
-from bleepstore.testing.metadata.race_tests import RaceTests
-from bleepstore.testing.metadata.upkeep_tests import UpkeepTests
-from bleepstore.testing.metadata.upload_tests import UploadTests
-from bleepstore.testing.metadata.watch_tests import WatchTests
 from bleepstore_metadata_raft import engine as engine_module
 from bleepstore_metadata_raft.log.log_entry import store_task_command
 from bleepstore_metadata_raft.membership import in_service
 from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.replication import writer
 from bleepstore_metadata_raft.status import last_contact
+from bleepstore_testing.kits.metadata.object_tests import ObjectTests
+from bleepstore_testing.kits.metadata.race_tests import RaceTests
+from bleepstore_testing.kits.metadata.upkeep_tests import UpkeepTests
+from bleepstore_testing.kits.metadata.upload_tests import UploadTests
+from bleepstore_testing.kits.metadata.watch_tests import WatchTests
 
 from tests.support.cluster.memory_nodes import Node, nodes, records
 from tests.support.waiting import PATIENCE, async_wait_for

@@ -20,9 +20,9 @@ from bleepstore.plugin import StorageSpec, hookimpl
 from bleepstore.settings import MetadataSettings, Settings, StorageSettings
 from bleepstore.sqlite.plugin import SqliteSettings
 from bleepstore.terminal import CommandFailed
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Upstream
 from bleepstore_backend_local.plugin import LocalSettings
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 from bleepstore_transfer.plugin import plugin
 
 from tests.support.launched_servers import launch, shared_server  # noqa: F401 - fixtures

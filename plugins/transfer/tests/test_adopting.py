@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 from bleepstore.storage import Unavailable
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 HEADERS = {"content-type": "text/plain", "cache-control": "no-store"}
 

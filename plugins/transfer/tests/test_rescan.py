@@ -8,8 +8,8 @@ from bleepstore.dialects import Dialect
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.commands import CommitObject, Content, CreateBucket, DeleteObject, Reserve
 from bleepstore.storage import Unavailable
-from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.upkeep import upstream_listing
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 from bleepstore_transfer import rescan_command
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from bleepstore.exchange import Services
 from bleepstore.metadata.commands import PutBucketDocument
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 PAGE = Path(__file__).parents[3] / "docs/operate/backup.md"
 DATABASE = "/srv/gateway/metadata.db"

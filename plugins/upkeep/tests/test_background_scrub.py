@@ -12,7 +12,7 @@ from bleepstore._time_units import DAY
 from bleepstore.plugin import Context
 from bleepstore.problems import MORE, Problem
 from bleepstore.settings import Settings, StorageSettings, UpkeepSettings
-from bleepstore.testing.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 from bleepstore_upkeep.plugin import plugin
 from bleepstore_upkeep.scrubbing import background_scrub
 from bleepstore_upkeep.scrubbing.scrub import Scrub, SliceResult

@@ -16,8 +16,8 @@ from bleepstore.settings import Settings
 from bleepstore.sqlite.engine import SqliteEngine
 from bleepstore.terminal import CommandFailed
 from bleepstore.testing.memory import MemoryBackend
-from bleepstore.testing.memory_native import NativeMemoryBackend
 from bleepstore.testing.metadata import Store
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 from bleepstore_upkeep.scrubbing import scrub_command
 from bleepstore_upkeep.scrubbing.scrub import Finding, Kind
 from bleepstore_upkeep.scrubbing.scrub_report import describe

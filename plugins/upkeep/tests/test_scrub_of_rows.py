@@ -6,7 +6,7 @@ import pytest
 from bleepstore.metadata.commands import SetQuota
 from bleepstore.problems import Problems
 from bleepstore.sqlite.maintenance import backfill_task
-from bleepstore.testing.metadata.version_tests import set_versioning
+from bleepstore_testing.kits.metadata.version_tests import set_versioning
 from bleepstore_upkeep.scrubbing.scrub import Scrub
 
 from tests.support.waiting import async_wait_for

@@ -7,8 +7,8 @@ import pytest
 from bleepstore.app import create_app
 from bleepstore.backups.recorded_runs import recorded_runs
 from bleepstore.settings import Duration, Settings
-from bleepstore.testing.server import Server
 from bleepstore_backup.settings import BackupSettings
+from bleepstore_testing.server.server import Server
 
 from tests.faults.backups.saved_store import FILES, SavedStore
 from tests.faults.backups.scheduled import (

@@ -14,7 +14,7 @@ from typing import Any
 
 import boto3
 import pytest
-from bleepstore.testing.server import Server
+from bleepstore_testing.server.server import Server
 
 from tests.support.aws_cli import example_text
 from tests.support.repository import ROOT

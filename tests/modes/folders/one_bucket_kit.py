@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.testing.s3 import fixtures
-from bleepstore.testing.s3.target import Target
+from bleepstore_testing.kits.s3 import fixtures
 from bleepstore_testing.kits.s3.buckets import create
+from bleepstore_testing.kits.s3.target import Target
 
 BUCKET = "only"
 SETTINGS = ("bucket_ownership_controls", "bucket_cors", "bucket_lifecycle", "bucket_tagging")

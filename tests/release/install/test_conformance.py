@@ -11,8 +11,8 @@ from pathlib import Path
 
 import boto3
 import pytest
-from bleepstore.testing.s3.target import Account, Target
 from bleepstore_testing.kits.s3.buckets import Ledger, connect, remove
+from bleepstore_testing.kits.s3.target import Account, Target
 
 from tests.release.install.installing import uv_or_pip
 from tests.support.accounts import FIRST, SECOND, THIRD

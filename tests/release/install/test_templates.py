@@ -35,7 +35,7 @@ ORDERS = {
 MIXED_PROJECT = """
 import asyncio
 import pytest
-from bleepstore.testing.metadata.kit_store import KitBase
+from bleepstore_testing.kits.metadata.kit_store import KitBase
 
 async def make_loop():
     return asyncio.get_running_loop()

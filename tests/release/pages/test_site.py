@@ -56,7 +56,7 @@ def check_reference(site: Path) -> None:
     assert names - {anchor.rpartition(".")[2] for anchor in anchors} == set()
     assert "bleepstore.client.transport.Reply.status" in anchors  # only __init__ sets it
     text = re.sub(r"<[^>]*>", "", reference)
-    assert "bleepstore.testing.server.Server.redirect" in anchors
+    assert "bleepstore.testing.Server.redirect" in anchors
     assert "bleepstore_testing" not in text  # users import bleepstore.testing
     assert "abstractmethod async stage_upload(" in text
     assert "Makes it a target for backups." in text  # the docstring of a field

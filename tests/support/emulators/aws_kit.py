@@ -8,11 +8,11 @@ from collections.abc import Callable, Collection
 import pytest
 from bleepstore.storage import Capabilities, Layout, StorageBackend
 from bleepstore.storage.native import NativeBackend
-from bleepstore.testing.native_storage import NativeStorageKit, listings
-from bleepstore.testing.native_storage import names as keys
 from bleepstore.testing.storage import StorageFactory
 from bleepstore_backend_aws import names
 from bleepstore_backend_aws.backend import AwsBackend
+from bleepstore_testing.kits.native_storage import NativeStorageKit, listings
+from bleepstore_testing.kits.native_storage import names as keys
 
 THREADS = 8
 

@@ -1,10 +1,23 @@
-"""The public name of ``bleepstore_testing.kits.key_providers``."""
+"""The conformance kit of key providers.
 
-from typing import TYPE_CHECKING
+The author of a provider writes a class with two fixtures and inherits all tests::
 
-from bleepstore.old_names.forwarding import forward
+    from bleepstore.testing.key_providers import KeyProviderKit, ProviderFactory
 
-if TYPE_CHECKING:
-    from bleepstore_testing.kits.key_providers import *  # noqa: F403
+    class TestSafe(KeyProviderKit):
+        @pytest.fixture
+        def keys(self, safe: Safe) -> tuple[str, str]:
+            return safe.create_key(), safe.create_key()
 
-forward(__name__, "bleepstore_testing.kits.key_providers")
+        @pytest.fixture
+        def make_provider(self, safe: Safe) -> ProviderFactory:
+            return lambda: SafeProvider(SafeSettings(url=safe.url))
+
+A third fixture, ``outage``, enables the test of a service that does not answer.
+
+Needs pytest, and anyio's pytest plugin, which comes with the core.
+"""
+
+from bleepstore_testing.kits.key_providers import KeyProviderKit, Outage, ProviderFactory
+
+__all__ = ["KeyProviderKit", "Outage", "ProviderFactory"]

@@ -1,10 +1,9 @@
-"""The public name of ``bleepstore_testing.memory_backends.memory``."""
+"""A storage backend in memory: the smallest implementation of the contract for opaque layout.
 
-from typing import TYPE_CHECKING
+Use it in tests of code that needs a storage backend, and as an example of the contract. Its data is in a
+:class:`Memory`, which outlives the backend as a disk would.
+"""
 
-from bleepstore.old_names.forwarding import forward
+from bleepstore_testing.memory_backends.memory import Memory, MemoryBackend, MemoryReader, MemoryStaged
 
-if TYPE_CHECKING:
-    from bleepstore_testing.memory_backends.memory import *  # noqa: F403
-
-forward(__name__, "bleepstore_testing.memory_backends.memory")
+__all__ = ["Memory", "MemoryBackend", "MemoryReader", "MemoryStaged"]

@@ -1,12 +1,30 @@
-"""The public name of ``bleepstore_testing.kits.notifications``."""
+"""The conformance kit of notification targets.
 
-from typing import TYPE_CHECKING
+The author of a target writes a class with two fixtures and inherits all tests::
 
-from bleepstore.old_names.forwarding import forward
+    from bleepstore.testing.notifications import Broker, NotificationTargetKit, TargetFactory
 
-if TYPE_CHECKING:
-    from bleepstore_testing.kits.notifications import *  # noqa: F403
-    from bleepstore_testing.kits.notifications import BODIES as BODIES
-    from bleepstore_testing.kits.notifications import PARALLEL as PARALLEL
+    class TestPigeon(NotificationTargetKit):
+        @pytest.fixture
+        def broker(self) -> Iterator[Broker]:
+            with PigeonBroker() as broker:  # a class of yours that inherits Broker
+                yield broker
 
-forward(__name__, "bleepstore_testing.kits.notifications")
+        @pytest.fixture
+        def make_target(self, broker: Broker) -> TargetFactory:
+            return lambda: PigeonTarget(PigeonSettings(url=broker.url))
+
+Use the real program as the broker. A stub accepts messages that the real program refuses.
+
+Needs pytest, and anyio's pytest plugin, which comes with the core.
+"""
+
+from bleepstore_testing.kits.notifications import (
+    Broker,
+    Delivered,
+    NotificationTargetKit,
+    TargetFactory,
+    new_notification,
+)
+
+__all__ = ["Broker", "Delivered", "NotificationTargetKit", "TargetFactory", "new_notification"]

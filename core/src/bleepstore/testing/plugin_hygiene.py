@@ -1,10 +1,15 @@
-"""The public name of ``bleepstore_testing.kits.plugin_hygiene``."""
+"""Tests for any installed plugin: its imports, its hooks and its name.
 
-from typing import TYPE_CHECKING
+The author of a plugin writes a class and inherits all tests::
 
-from bleepstore.old_names.forwarding import forward
+    from bleepstore.testing.plugin_hygiene import PluginHygiene
 
-if TYPE_CHECKING:
-    from bleepstore_testing.kits.plugin_hygiene import *  # noqa: F403
+    class TestPlugin(PluginHygiene):
+        name = "shelf"
 
-forward(__name__, "bleepstore_testing.kits.plugin_hygiene")
+The plugin must be installed in the environment of the tests. An editable installation works too.
+"""
+
+from bleepstore_testing.kits.plugin_hygiene import PluginHygiene
+
+__all__ = ["PluginHygiene"]

@@ -1,10 +1,5 @@
-"""The public name of ``bleepstore_testing.kits.scrubbed_storage``."""
+"""The conformance kit of storage backends that can be scrubbed: see ``bleepstore.testing.storage``."""
 
-from typing import TYPE_CHECKING
+from bleepstore_testing.kits.scrubbed_storage import ScrubbedStorageKit
 
-from bleepstore.old_names.forwarding import forward
-
-if TYPE_CHECKING:
-    from bleepstore_testing.kits.scrubbed_storage import *  # noqa: F403
-
-forward(__name__, "bleepstore_testing.kits.scrubbed_storage")
+__all__ = ["ScrubbedStorageKit"]

@@ -3,7 +3,4 @@
 import sys
 from pathlib import Path
 
-import pytest
-
 sys.path.append(str(Path(__file__).parents[1] / "src"))
-pytest.register_assert_rewrite("bleepstore.testing.storage")

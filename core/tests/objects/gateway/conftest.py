@@ -26,8 +26,8 @@ from bleepstore.s3.pipeline import Pipeline
 from bleepstore.s3.router import OperationTable
 from bleepstore.settings import ServerSettings, Settings, StorageSettings
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 from built_in_operations import ROWS
 
 

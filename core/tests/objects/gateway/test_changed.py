@@ -15,7 +15,7 @@ from bleepstore.http.dates import parse_http_date
 from bleepstore.metadata import Refused
 from bleepstore.metadata.commands import DeleteObject
 from bleepstore.storage import TokenMismatch
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

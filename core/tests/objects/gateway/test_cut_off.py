@@ -17,9 +17,9 @@ from bleepstore.metadata import MetadataFull, MetadataUnavailable
 from bleepstore.objects.gateway import writes
 from bleepstore.storage import Unavailable
 from bleepstore.storage.native import UpstreamObject
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.upkeep.cleanup import remove_garbage
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 from tests.support.waiting import async_wait_for
 

@@ -10,7 +10,7 @@ import pytest
 from bleepstore.monitoring.metric_registry import DAMAGED_READS
 from bleepstore.objects.checksums import GROUP_SIZE
 from bleepstore.objects.gateway.upstream_body import known_checksum
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

@@ -13,7 +13,7 @@ from bleepstore.access import Decision
 from bleepstore.metadata.commands import Reserve
 from bleepstore.objects.gateway import engines, writes
 from bleepstore.storage import TokenMismatch, Unavailable
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

@@ -7,8 +7,8 @@ import pytest
 from bleepstore.metadata.commands import AbortUpload
 from bleepstore.sqlite.apply import upload_parts
 from bleepstore.storage import BlobMissing, Unavailable
-from bleepstore.testing.memory_upstream import Pause, Upstream
 from bleepstore.upkeep.cleanup import expire_uploads, remove_garbage
+from bleepstore_testing.memory_backends.memory_upstream import Pause, Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 MIB = 1 << 20

@@ -12,7 +12,7 @@ import pytest
 from bleepstore.metadata.commands import ENCRYPTION_LEVEL
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.storage import Unavailable, UpstreamEncryption
-from bleepstore.testing.memory_upstream import Upstream
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 

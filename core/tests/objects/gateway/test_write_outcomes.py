@@ -10,7 +10,7 @@ from bleepstore.objects.gateway.engines import LEASE, Engines
 from bleepstore.objects.gateway.intent_resolution import resolve
 from bleepstore.objects.gateway.lost_intents import is_unrecorded, recorded_result
 from bleepstore.storage.native import UpstreamEncryption
-from bleepstore.testing.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 
 from core.tests.upkeep.task_fixtures import bucket, make_engine, store
 

@@ -11,7 +11,7 @@ from bleepstore.objects.gateway.engines import LEASE
 from bleepstore.objects.gateway.key_locks import KeyLocks
 from bleepstore.shares import ACCOUNT
 from bleepstore.storage import Unavailable
-from bleepstore.testing.memory_upstream import Pause
+from bleepstore_testing.memory_backends.memory_upstream import Pause
 
 from tests.support.waiting import async_wait_for
 

@@ -23,7 +23,7 @@ class SqliteFsSettings:
 def default_path(directory: Path | None) -> Path:
     """The file in the data directory.
 
-    Before plugin API 2.6 it was always under the working directory. A store that has it there keeps it.
+    An existing store may have it in ``bleepstore-data`` below the working directory, and keeps it there.
     """
     earlier = Path("bleepstore-data/blobs.db")
     if directory is None:

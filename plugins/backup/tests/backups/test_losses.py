@@ -4,9 +4,9 @@ import pytest
 from bleepstore._time_units import DAY
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.settings import Duration
-from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore_backup.saving.removals import find_removal
 from bleepstore_backup.targets.saving.losses import is_loss
+from bleepstore_testing.kits.metadata.version_tests import set_versioning
 
 pytestmark = pytest.mark.anyio
 

@@ -8,10 +8,10 @@ from bleepstore.cli.main import main
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.sqlite.unused_store import is_unused
 from bleepstore.testing.memory import Memory, MemoryBackend
-from bleepstore.testing.metadata.version_tests import set_versioning
 from bleepstore_backend_local.backend import LocalBackend
 from bleepstore_backup.blobs import BlobCopy, started
 from bleepstore_backup.restores.restore import NewStore
+from bleepstore_testing.kits.metadata.version_tests import set_versioning
 
 from tests.support.stopped_store import StoppedStore, blob_paths, objects_in
 from tests.support.stored_snapshots import LARGE, on_store

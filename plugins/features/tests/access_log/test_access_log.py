@@ -13,7 +13,7 @@ from urllib.parse import unquote
 import boto3
 import httpx
 import pytest
-from bleepstore.testing.server import Server
+from bleepstore_testing.server.server import Server
 from botocore.config import Config
 from botocore.exceptions import ClientError
 

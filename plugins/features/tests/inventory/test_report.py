@@ -27,7 +27,6 @@ from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.storage import Unavailable
-from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore.xml.shapes import (
     LifecycleConfiguration,
     LifecycleExpiration,
@@ -41,6 +40,7 @@ from bleepstore_features.inventory.checks import FIELDS
 from bleepstore_features.inventory.configuration import Inventory
 from bleepstore_features.inventory.files import OPTIONAL, ReportSpec, columns_of, write_files
 from bleepstore_features.inventory.report import FOLDER, ReportFailed, last_report, write_report
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 from pyarrow import parquet
 
 pytestmark = pytest.mark.anyio

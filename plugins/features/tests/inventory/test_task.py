@@ -6,7 +6,6 @@ import pytest
 from bleepstore._time_units import DAY
 from bleepstore.metadata.commands import DeleteBucket, PutBucketDocument
 from bleepstore.monitoring.failing_work import FailingWork
-from bleepstore.testing.metadata.kit_store import START
 from bleepstore.xml.configuration_set import dump, element
 from bleepstore.xml.shapes import (
     InventoryConfiguration,
@@ -22,6 +21,7 @@ from bleepstore_features.inventory import configuration as inventory_configurati
 from bleepstore_features.inventory import report as reports_module
 from bleepstore_features.inventory.configuration import read_inventories
 from bleepstore_features.inventory.task import InventorySchedule, period_start
+from bleepstore_testing.kits.metadata.kit_store import START
 
 pytestmark = pytest.mark.anyio
 MIDNIGHT = START // DAY * DAY + DAY

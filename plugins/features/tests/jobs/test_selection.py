@@ -9,13 +9,13 @@ from bleepstore.client import job_requests
 from bleepstore.metadata import Attributes, MetadataDamaged, ObjectProperties
 from bleepstore.metadata.job_records import JobTask
 from bleepstore.terminal import CommandFailed
-from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore.xml.job_shapes import JobManifestGeneratorFilter, S3JobManifestGenerator
 from bleepstore_features.jobs import manifest_generator
 from bleepstore_features.jobs.commands.selection import add_selection_options, check_selection, generator_of
 from bleepstore_features.jobs.creator_requests import S3Request
 from bleepstore_features.jobs.manifest_objects import parse_line
 from bleepstore_features.jobs.task_requests import task_requests
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 
 pytestmark = pytest.mark.anyio
 

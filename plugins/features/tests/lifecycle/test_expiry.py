@@ -11,10 +11,10 @@ from bleepstore.metadata.replication import FAILED, REPLICATION
 from bleepstore.metadata.replication_commands import RecordAttempt, WalkExisting
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.settings import LifecycleSettings, Settings
-from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep import stored_rules
 from bleepstore_features.lifecycle import task
 from bleepstore_features.lifecycle.plugin import plugin
+from bleepstore_testing.kits.metadata.kit_store import OWNER, START
 
 from tests.support.waiting import async_wait_for
 

@@ -14,7 +14,6 @@ from bleepstore.pacer import Pacer
 from bleepstore.settings import Duration, LifecycleSettings, Settings
 from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
-from bleepstore.testing.metadata.kit_store import OWNER, START
 from bleepstore.upkeep.cleanup import expire_uploads
 from bleepstore.xml.shapes import (
     AbortIncompleteMultipartUpload,
@@ -26,6 +25,7 @@ from bleepstore.xml.shapes import (
 )
 from bleepstore_features.lifecycle import task as walk
 from bleepstore_features.lifecycle.task import Lifecycle
+from bleepstore_testing.kits.metadata.kit_store import OWNER, START
 
 pytestmark = pytest.mark.anyio
 

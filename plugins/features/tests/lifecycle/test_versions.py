@@ -8,7 +8,6 @@ from bleepstore import xml
 from bleepstore.metadata import MetadataFull
 from bleepstore.metadata.commands import FollowEvents, LockVersion, PutBucketDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
-from bleepstore.testing.metadata.kit_store import START
 from bleepstore.xml.shapes import (
     LifecycleConfiguration,
     LifecycleExpiration,
@@ -18,6 +17,7 @@ from bleepstore.xml.shapes import (
     NoncurrentVersionTransition,
 )
 from bleepstore_features.lifecycle.task import Lifecycle
+from bleepstore_testing.kits.metadata.kit_store import START
 
 pytestmark = pytest.mark.anyio
 

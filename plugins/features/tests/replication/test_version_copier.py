@@ -11,10 +11,10 @@ from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_commands import WalkExisting
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.s3.other_servers import replica_protocol
-from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore_features.replication.destination import Destination
 from bleepstore_features.replication.version_copier import VersionCopier
 from bleepstore_features.replication.version_upload import SOURCE_VERSION
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 
 pytestmark = pytest.mark.anyio
 

@@ -6,10 +6,10 @@ from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite.feature_reads import copy_differences, past_versions
-from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore_features.undo import undo as undo_module
 from bleepstore_features.undo.snapshot_undo import SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped, Undo
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 
 pytestmark = pytest.mark.anyio
 

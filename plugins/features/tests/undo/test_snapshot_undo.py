@@ -13,9 +13,9 @@ from bleepstore.metadata.encryption import SSE_C, SSE_S3
 from bleepstore.metadata.object_annotations import Annotation, PutAnnotation
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite.feature_reads import copy_differences
-from bleepstore.testing.metadata.kit_store import OWNER, refused
 from bleepstore_features.undo.snapshot_undo import NeedsVersioning, SnapshotUndo
 from bleepstore_features.undo.undo import Changes, Stopped
+from bleepstore_testing.kits.metadata.kit_store import OWNER, refused
 
 from tests.support.runs.chance import rounds
 

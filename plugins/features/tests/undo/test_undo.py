@@ -21,7 +21,6 @@ from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import UndatedObject
 from bleepstore.sqlite.feature_reads import past_versions
-from bleepstore.testing.metadata.kit_store import OWNER
 from bleepstore.xml.shapes import (
     LifecycleConfiguration,
     LifecycleRule,
@@ -30,6 +29,7 @@ from bleepstore.xml.shapes import (
 )
 from bleepstore_features.undo import undo as undo_module
 from bleepstore_features.undo.undo import Changes, Stopped, Undo
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 
 from tests.support.runs.chance import rounds
 

@@ -5,10 +5,10 @@ from collections.abc import Collection
 
 import pytest
 from bleepstore.storage import Blob, Capabilities, Layout, StorageBackend, Target, TokenMismatch, Unavailable
-from bleepstore.testing.memory_native import NativeMemoryBackend
-from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.testing.native_storage import NativeStorageKit
 from bleepstore.testing.storage import STORE, StorageFactory
+from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = pytest.mark.anyio
 

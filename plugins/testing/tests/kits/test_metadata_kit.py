@@ -26,8 +26,8 @@ from bleepstore.metadata import (
 from bleepstore.metadata import commands as c
 from bleepstore.metadata.job_commands import ChangeJob
 from bleepstore.sqlite.engine import SqliteEngine
-from bleepstore.testing.metadata import MetadataKit, Store, race_tests
-from bleepstore.testing.metadata.kit_store import OWNER
+from bleepstore_testing.kits.metadata import MetadataKit, Store, race_tests
+from bleepstore_testing.kits.metadata.kit_store import OWNER
 
 pytestmark = [pytest.mark.anyio, pytest.mark.system, pytest.mark.full]  # for minutes
 

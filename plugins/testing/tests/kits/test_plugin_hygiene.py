@@ -1,9 +1,5 @@
 """What the kit says of a plugin without manners."""
 
-import os
-import subprocess
-import sys
-
 import pytest
 from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.testing.plugin_hygiene import PluginHygiene
@@ -25,7 +21,7 @@ def test_private_modules_of_the_core_are_named_with_their_place(distribution, mo
     text = "import os, bleepstore.s3.listing.paging\n\ndef build(context):\n    from bleepstore import http\n"
     with pytest.raises(AssertionError) as caught:
         imports(distribution, monkeypatch, text)
-    said = "not published: shop_odd.py:1 bleepstore.s3, shop_odd.py:4 bleepstore.http"
+    said = "not published: shop_odd.py:1 bleepstore.s3.listing.paging, shop_odd.py:4 bleepstore.http"
     assert str(caught.value).startswith(said)
 
 
@@ -36,22 +32,23 @@ def test_published_modules_may_be_imported(distribution, monkeypatch):
 
 def test_create_app_is_the_only_published_name_of_its_package(distribution, monkeypatch):
     text = "from bleepstore.app import create_app\nfrom bleepstore.app import routing\n"
-    with pytest.raises(AssertionError, match=r"^not published: shop_odd.py:2 bleepstore.app\n"):
+    with pytest.raises(AssertionError, match=r"^not published: shop_odd.py:2 bleepstore.app.routing\n"):
         imports(distribution, monkeypatch, text)
 
 
 @pytest.mark.parametrize(
     ("statement", "private"),
     [
-        ("from bleepstore.objects.encryption.keyring import Keyring", "objects.encryption.keyring"),
+        ("from bleepstore.objects.encryption.keyring import Keyring", "objects.encryption.keyring.Keyring"),
         ("from bleepstore.objects import checksums", "objects.checksums"),
-        ("import bleepstore.objects.names", "objects.names"),
-        ("from bleepstore.testing import s3", "testing.s3"),
-        ("from bleepstore.settings.definitions import *", "settings.definitions"),
+        ("from bleepstore.sqlite.engine import SqliteEngine", "sqlite.engine.SqliteEngine"),
+        ("from bleepstore.storage.backend import Blob", "storage.backend.Blob"),
+        ("from bleepstore.testing.s3.target import Target", "testing.s3.target.Target"),
+        ("from bleepstore.settings.definitions import *", r"settings.definitions.\*"),
         ("from bleepstore import _new", "_new"),
         ("import bleepstore.storage._new", "storage._new"),
         ("from bleepstore.storage.later import Name", "storage.later.Name"),
-        ("from bleepstore.storage.backend import _helper", "storage.backend._helper"),
+        ("from bleepstore.storage.native import _helper", "storage.native._helper"),
     ],
 )
 def test_private_part_of_a_published_package_is_named(distribution, monkeypatch, statement, private):
@@ -66,15 +63,12 @@ def test_packages_of_bundled_plugins_are_private(distribution, monkeypatch, pack
         imports(distribution, monkeypatch, statement.format(package))
 
 
-def test_packages_sqlite_and_old_names_may_be_imported(distribution, monkeypatch):
+def test_names_of_published_packages_may_be_imported(distribution, monkeypatch):
     statements = (
         "from bleepstore.storage import Blob, disks",
         "from bleepstore.testing import Server",
         "from bleepstore.objects import store",
         "from bleepstore.metadata.commands import *",
-        "from bleepstore.sqlite.apply.machine import Machine",
-        "from bleepstore.native import NativeBackend",
-        "from bleepstore.metadata.locks import *",
     )
     imports(distribution, monkeypatch, "\n".join(statements))
 
@@ -88,19 +82,7 @@ def build():
 """
 
 
-def test_plugin_for_api_2_7_fails_with_a_private_import(distribution, monkeypatch):
+@pytest.mark.parametrize("version", [(2, 5), (2, 9)])
+def test_private_import_fails_for_each_api_version(distribution, monkeypatch, version):
     with pytest.raises(AssertionError, match="keyring"):
-        imports(distribution, monkeypatch, PLUGIN.format(version=(2, 7)))
-
-
-def test_plugin_for_api_2_6_gets_a_warning_also_if_warnings_are_errors(distribution, tmp_path):
-    folder = distribution("shop-odd", module=PLUGIN.format(version=(2, 6)), plugin="shop")
-    test = (
-        "from bleepstore.testing import plugin_hygiene as kit\nclass Test(kit.PluginHygiene): name = 'shop'"
-    )
-    (tmp_path / "test_shop.py").write_text(test)
-    command = [sys.executable, "-m", "pytest", "-W", "error", "-k", "published", "test_shop.py"]
-    variables = {**os.environ, "PYTHONPATH": str(folder), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    output = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True).stdout
-    assert "1 passed" in output, output
-    assert "not published: shop_odd.py:6 bleepstore.objects.encryption.keyring; a later release" in output
+        imports(distribution, monkeypatch, PLUGIN.format(version=version))

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 from bleepstore.cli.main import main
-from bleepstore.testing.s3.areas import AREAS
 from bleepstore_testing.kits.s3 import areas
+from bleepstore_testing.kits.s3.areas import AREAS
 from bleepstore_testing.kits.s3.report import FAILED, PASSED, SKIPPED, Report, Result
 
 from tests.support.emulators.faulty_http import closed_port

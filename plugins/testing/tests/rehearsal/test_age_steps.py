@@ -10,8 +10,8 @@ from uuid import uuid4
 import boto3
 import pytest
 from bleepstore.testing import Server
-from bleepstore.testing.events import Events
 from bleepstore_testing.rehearsal.age_call import MAX_STEPS
+from bleepstore_testing.server.events import Events
 
 DAY = timedelta(days=1)
 LARGE = bytes(200_000)

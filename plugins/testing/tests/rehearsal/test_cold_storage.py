@@ -14,7 +14,7 @@ from uuid import uuid4
 import boto3
 import pytest
 from bleepstore.testing import Server
-from bleepstore.testing.events import Events
+from bleepstore_testing.server.events import Events
 from botocore.config import Config
 from botocore.exceptions import ClientError
 

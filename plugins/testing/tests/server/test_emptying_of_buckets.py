@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 from bleepstore.metadata import Reason, Refused
-from bleepstore.testing.server import WITH_OBJECTS
+from bleepstore_testing.server.server import WITH_OBJECTS
 from bleepstore_testing.server_process import emptying
 
 

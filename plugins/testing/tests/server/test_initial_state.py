@@ -14,7 +14,7 @@ import pytest
 from bleepstore.sqlite.checksums.verification import find_damaged_rows
 from bleepstore.sqlite.ddl.checksum_tables import row_checksum
 from bleepstore.testing import Server
-from bleepstore.testing.events import Events
+from bleepstore_testing.server.events import Events
 from botocore.config import Config
 from botocore.exceptions import ClientError
 

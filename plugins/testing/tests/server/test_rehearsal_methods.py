@@ -11,7 +11,7 @@ from datetime import timedelta
 import pytest
 from bleepstore import pytest_plugin
 from bleepstore.testing import Server
-from bleepstore.testing.rehearsing import obstacle_in
+from bleepstore_testing.server.rehearsing import obstacle_in
 from botocore.exceptions import ClientError
 
 from tests.support.waiting import PATIENCE

@@ -273,8 +273,6 @@ def test_plugin_imports_no_library_and_no_server_in_projects_that_do_not_use_it(
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     packages = {
         "bleepstore": "pytest_plugin",
-        "bleepstore.old_names": "forwarding renamed_modules",
-        "bleepstore.testing": "faults recorded_requests server",
         "bleepstore_testing": "",
         "bleepstore_testing.fixtures": "pytest_plugin settings_fixtures",
         "bleepstore_testing.server": "_real_files faults recorded_requests rehearsing server",

@@ -1,10 +1,10 @@
-"""A plugin for ``bleepstore.testing.memory_native``, found where PYTHONPATH has this folder."""
+"""A plugin for ``NativeMemoryBackend``, found where PYTHONPATH has this folder."""
 
 from bleepstore.plugin import API_VERSION, StorageSpec, hookimpl
 
 
 def build(context):
-    from bleepstore.testing.memory_native import NativeMemoryBackend
+    from bleepstore_testing.memory_backends.memory_native import NativeMemoryBackend
 
     return NativeMemoryBackend()
 

@@ -9,9 +9,9 @@ from bleepstore.app.provisioning.configured_buckets import check_buckets
 from bleepstore.errors import S3Error
 from bleepstore.metadata.lifecycle_rules import DAY
 from bleepstore.settings import BucketSettings, ConfigError, Duration, Settings
-from bleepstore.testing.memory_upstream import Upstream
 from bleepstore.upkeep.keep_deleted import keep_deleted
 from bleepstore_features.lifecycle.task import Lifecycle
+from bleepstore_testing.memory_backends.memory_upstream import Upstream
 
 pytestmark = pytest.mark.anyio
 

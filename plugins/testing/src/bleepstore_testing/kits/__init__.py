@@ -13,7 +13,7 @@ _KITS = (
     "storage",
 )
 
-# Projects ask pytest to rewrite the assertions of a kit by its public name, which is only a forwarding file.
+# pytest shows the values of a failed assertion only in the modules that are registered for it.
 # `bleepstore conformance --help` must work without pytest, so this file does not import it.
 _pytest = sys.modules.get("pytest")
 if _pytest is not None:

@@ -1,24 +1,4 @@
-"""The conformance kit of key providers.
-
-The author of a provider writes a class with two fixtures and inherits all tests::
-
-    from bleepstore.testing.key_providers import KeyProviderKit, ProviderFactory
-
-    class TestSafe(KeyProviderKit):
-        @pytest.fixture
-        def keys(self, safe: Safe) -> tuple[str, str]:
-            return safe.create_key(), safe.create_key()
-
-        @pytest.fixture
-        def make_provider(self, safe: Safe) -> ProviderFactory:
-            return lambda: SafeProvider(SafeSettings(url=safe.url))
-
-A third fixture, ``outage``, enables the test of a service that does not answer.
-
-Needs pytest, and anyio's pytest plugin, which comes with the core.
-``pytest.register_assert_rewrite("bleepstore.testing.key_providers")`` in a ``conftest.py`` makes failed
-assertions show the compared values.
-"""
+"""The code of ``bleepstore.testing.key_providers``, which describes its use."""
 
 # ruff: noqa: D102 - the names of tests describe them
 from __future__ import annotations

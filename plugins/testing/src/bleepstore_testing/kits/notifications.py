@@ -1,25 +1,4 @@
-"""The conformance kit of notification targets.
-
-The author of a target writes a class with two fixtures and inherits all tests::
-
-    from bleepstore.testing.notifications import Broker, NotificationTargetKit, TargetFactory
-
-    class TestPigeon(NotificationTargetKit):
-        @pytest.fixture
-        def broker(self) -> Iterator[Broker]:
-            with PigeonBroker() as broker:  # a class of yours that inherits Broker
-                yield broker
-
-        @pytest.fixture
-        def make_target(self, broker: Broker) -> TargetFactory:
-            return lambda: PigeonTarget(PigeonSettings(url=broker.url))
-
-Use the real program as the broker. A stub accepts messages that the real program refuses.
-
-Needs pytest, and anyio's pytest plugin, which comes with the core.
-``pytest.register_assert_rewrite("bleepstore.testing.notifications")`` in a ``conftest.py`` makes failed
-assertions show the compared values.
-"""
+"""The code of ``bleepstore.testing.notifications``, which describes its use."""
 
 # ruff: noqa: D102 - the names of tests describe them
 from __future__ import annotations

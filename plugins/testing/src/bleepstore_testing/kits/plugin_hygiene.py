@@ -1,14 +1,4 @@
-"""Tests for any installed plugin: its imports, its hooks and its name.
-
-The author of a plugin writes a class and inherits all tests::
-
-    from bleepstore.testing.plugin_hygiene import PluginHygiene
-
-    class TestPlugin(PluginHygiene):
-        name = "shelf"
-
-The plugin must be installed in the environment of the tests. An editable installation works too.
-"""
+"""The code of ``bleepstore.testing.plugin_hygiene``, which describes its use."""
 
 # ruff: noqa: D102 - the names of tests describe them
 from __future__ import annotations
@@ -17,7 +7,6 @@ import logging
 import re
 import subprocess
 import sys
-import warnings
 from collections.abc import Iterable
 from typing import Any, ClassVar
 
@@ -26,7 +15,6 @@ from bleepstore.app.plugins.built_in_names import is_built_in
 from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.app.plugins.plugin_imports import all_imports, core_imports
 from bleepstore.metadata import MetadataEngine
-from bleepstore.old_names.renamed_modules import VERSION_1
 from bleepstore.optional.own_packages import BUNDLED
 from bleepstore.plugin import PROJECT, Context, MetadataSpec, StorageSpec
 from bleepstore.settings import Settings
@@ -35,13 +23,7 @@ from importlib_metadata import EntryPoint, entry_points, packages_distributions,
 
 from bleepstore_testing.kits import kit_plugin
 from bleepstore_testing.kits.example_settings import example_section, required_settings
-from bleepstore_testing.kits.published import IMPORTABLE, may_import, module_of
-
-PUBLISHED = {*IMPORTABLE, *VERSION_1}
-"""The first parts of the modules that plugins may import, including old names of renamed modules."""
-
-_LAST_WITH_WARNING = (2, 6)
-"""The kits up to this version of the API passed many private modules, so such plugins only get a warning."""
+from bleepstore_testing.kits.published import may_import
 
 _IMPORT = """
 import importlib, sys
@@ -116,26 +98,19 @@ class PluginHygiene:
         """The attribute ``name`` is optional, because the name of the entry point counts."""
         assert getattr(plugins.manager.get_plugin(self.name), "name", self.name) == self.name
 
-    @pytest.mark.filterwarnings("always:not published")  # also in a project whose warnings are errors
     def test_plugin_imports_published_modules_only(self, point: EntryPoint) -> None:
         """All other modules of the core can change without notice."""
         if is_built_in(point.module):  # it requires the core in its own version
             return
         package = point.module.partition(".")[0]
         private = [
-            f"{where} {PROJECT}.{_private_part(name)}"
-            for where, name in core_imports(package)
-            if not may_import(name)
+            f"{where} {PROJECT}.{name}" for where, name in core_imports(package) if not may_import(name)
         ]
         for where, name in all_imports(package):
             imported_package = name.partition(".")[0]
             if imported_package in BUNDLED:  # their published modules have names below `bleepstore`
                 private.append(f"{where} {imported_package}")
-        message = f"not published: {', '.join(dict.fromkeys(private))}"
-        if private and _is_earlier(point):
-            warnings.warn(f"{message}; a later release can break these imports", stacklevel=1)
-        else:
-            assert not private, message
+        assert not private, f"not published: {', '.join(dict.fromkeys(private))}"
 
     def test_importing_the_plugin_imports_no_sdk(self, point: EntryPoint) -> None:
         """A plugin that is installed but not selected must cost almost nothing."""
@@ -191,26 +166,6 @@ class _TopSections(dict[str, Any]):
             return example_section(shapes[name])
         except ValueError as error:
             pytest.skip(f"the section {name} refuses example values ({error}): override context()")
-
-
-def _private_part(name: str) -> str:
-    """The package if plugins may import none of its modules, or else the private module or name."""
-    package = name.partition(".")[0]
-    module = module_of(name)
-    if package not in IMPORTABLE:
-        return package
-    return name if may_import(module) else module
-
-
-def _is_earlier(point: EntryPoint) -> bool:
-    was_imported = point.module in sys.modules
-    try:
-        return bool(point.load().requires_api <= _LAST_WITH_WARNING)
-    except Exception:  # another test reports a plugin that cannot be loaded
-        return False
-    finally:
-        if not was_imported:
-            sys.modules.pop(point.module, None)
 
 
 def _project(requirement: str) -> str:

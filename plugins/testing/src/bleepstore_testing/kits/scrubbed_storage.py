@@ -1,4 +1,4 @@
-"""The conformance kit of storage backends that can be scrubbed: see ``bleepstore.testing.storage``."""
+"""The code of ``bleepstore.testing.scrubbed_storage``, which describes its use."""
 
 # ruff: noqa: D102 - the name of a test is its sentence
 from __future__ import annotations

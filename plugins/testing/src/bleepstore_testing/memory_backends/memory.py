@@ -1,8 +1,4 @@
-"""A storage backend in memory: the smallest implementation of the contract for opaque layout.
-
-Use it in tests of code that needs a storage backend, and as an example of the contract. Its data is in a
-:class:`Memory`, which outlives the backend as a disk would.
-"""
+"""The code of ``bleepstore.testing.memory``, which describes its use."""
 
 from __future__ import annotations
 

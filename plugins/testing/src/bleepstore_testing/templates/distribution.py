@@ -26,7 +26,6 @@ _COMMON = {
     ".gitignore": "common/gitignore",
     "src/@PACKAGE@/__init__.py": "common/init.py",
     "src/@PACKAGE@/py.typed": "common/py.typed",
-    "tests/conftest.py": "common/conftest.py",
 }
 _OPAQUE = {
     "README.md": "opaque/README.md",

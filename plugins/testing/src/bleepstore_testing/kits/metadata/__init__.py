@@ -1,20 +1,4 @@
-"""The conformance kit of metadata engines: one class, one fixture, every test inherited.
-
-Example::
-
-    import pytest
-    from bleepstore.testing.metadata import MetadataKit
-
-    class TestMyEngine(MetadataKit):
-        @pytest.fixture
-        def make_engine(self, tmp_path):
-            return lambda: MyEngine(tmp_path)
-
-``make_engine`` returns a callable that makes an engine, not started, each time over *the same data*: the kit
-calls it again to restart an engine. anyio's pytest plugin, which comes with the core, runs the tests on
-asyncio. With ``pytest.register_assert_rewrite("bleepstore.testing.metadata")`` in a ``conftest.py``, failed
-assertions show the compared values.
-"""
+"""The code of ``bleepstore.testing.metadata``, which describes its use."""
 
 from __future__ import annotations
 

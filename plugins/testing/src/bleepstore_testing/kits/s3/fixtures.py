@@ -1,7 +1,7 @@
 """The fixtures of the kit: clients for the tested server, and buckets that are deleted after each test.
 
-Import them in a ``conftest.py`` with ``from bleepstore.testing.s3.fixtures import *``. Override ``target`` to
-select the server, or ``endpoint`` to start one.
+A ``conftest.py`` imports all of them, as in ``tests/e2e``. Override ``target`` to select the server,
+or ``endpoint`` to start one.
 """
 
 from __future__ import annotations
