@@ -69,7 +69,7 @@ class Block:
 
 def pages() -> list[Path]:
     """Every page of the manual whose code is run here."""
-    at_root = [ROOT / name for name in ("README.md", "ARCHITECTURE.md", "CONTRIBUTING.md")]
+    at_root = [ROOT / name for name in ("README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md")]
     found = [*at_root, *sorted((ROOT / "docs").rglob("*.md"))]
     names = tuple(str(ROOT / name) for name in TESTED_ELSEWHERE)
     return [page for page in found if not str(page).startswith(names)]

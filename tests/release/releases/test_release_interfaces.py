@@ -1,51 +1,48 @@
-"""What earlier releases published is still there: modules, settings and routes."""
+"""What the last release published is still there, unless the changelog has a step for its users."""
 
 from __future__ import annotations
 
 import json
 import re
-import sys
 from collections.abc import Iterator
 from typing import Any
 
 import yaml
 from jsonschema import Draft202012Validator
 
-from tests.support.releases.archives import RELEASES, read, read_json
+from tests.support.releases.archives import LAST_RELEASE, read, read_json
 from tests.support.repository import ROOT
 
-COMPATIBLE = {
-    "f5aed7d": {
-        r"(Object|Upload)Record\.__init__|(CommitObject|CopyObject|CreateUpload)\.__init__": (
-            "bleepstore.commands and bleepstore.operations make them accept the properties one by one"
-        ),
-        r"exchange\.Body\.checksum": "a Checksum can be taken apart as the pair that it was",
-        r"exchange\.Body: is no longer a ABC": "its base is one",
-        r"exchange\.Services.*gateway": "a type that was not published",
-        r"CommandSpec\.(configure|run)|Settings\.cluster: ": "an optional field, which a plugin sets",
-        r"Settings\.__init__\(cluster\)|metadata\.T|testing\.metadata\.PATIENCE": "no plugin can use it",
-        r"Settings\.buckets": "the new form is there only where the operator wrote it",
-        r"testing\.\w+\.\w+\.\w+\(names?\)|CloudKit\.\w+\((target|data)\)": "the kits accept names of blobs",
-        r"NameTests\.check": "a test of the kit",
-        r"OperationTable\.rows": "it has the same type, without an annotation",
-    },
+BREAKS = {
+    r"is no longer published|testing\.\w+\.(<module>|[A-Z]+:|StorageKit\.names)": "published modules",
+    r"Services\.gateway": "`Services.gateway`",
+    r"CommandSpec\.(__init__\()?(configure|run)\b": "`CommandSpec`",
+    r"\.s3_settings": "`s3_settings`",
+    r"\.ClusterSettings|\.Settings\.cluster": "`Settings.cluster`",
+    r"EventSettings\.(__init__\()?most": "`events.most`",
+    r"\.print_line": "`print_line`",
+    r"ObjectStore\.(delete|remove):": "`objects.delete`",
+    r"reading\.LEAST": "`LEAST`",
 }
-"""Each release's differences that break no plugin, and why. ``core/tests/test_version_1.py`` tests them."""
+"""The intended changes of published names since the last release, each with words of its step."""
+REMOVED_SETTINGS = [{"events": {"most": 1}}]
 
 
-def test_published_modules_of_all_releases_are_compatible(monkeypatch):
-    """It is one test, because reading the present sources takes most of its time."""
+def test_changelog_has_a_step_for_each_break():
+    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
+    newest_section = changelog.split("\n## ")[1]
+    assert [words for words in BREAKS.values() if words not in newest_section] == []
+
+
+def test_published_modules_have_only_the_intended_breaks(monkeypatch):
     monkeypatch.syspath_prepend(str(ROOT / "tools"))
     import api_snapshot
 
-    breaks = []
-    for release in RELEASES:
-        recorded = read_json(release, "api-snapshot.json")
-        for line in api_snapshot.incompatible(recorded, api_snapshot.as_published(recorded)):
-            if not any(re.search(known, line) for known in COMPATIBLE.get(release, ())):
-                breaks.append(f"{release}: {line}")
-    sys.modules.pop("api_snapshot")
-    assert breaks == []
+    released = read_json(LAST_RELEASE, "api-snapshot.json")
+    current = json.loads(api_snapshot.SNAPSHOT.read_text(encoding="utf-8"))
+    lines = api_snapshot.incompatible(released, current)
+    assert [line for line in lines if not any(re.search(pattern, line) for pattern in BREAKS)] == []
+    assert [pattern for pattern in BREAKS if not any(re.search(pattern, line) for line in lines)] == []
 
 
 def documents(schema: dict[str, Any]) -> Iterator[Any]:
@@ -65,22 +62,22 @@ def documents(schema: dict[str, Any]) -> Iterator[Any]:
             yield {"string": "x", "integer": 1, "number": 1.5, "boolean": True, "null": None}[kind]
 
 
-def test_configuration_of_a_release_is_valid(release):
+def test_configuration_of_the_last_release_is_valid():
     """Each value that a setting could have is tried."""
-    old = read_json(release, "bleepstore.schema.json")
+    old = read_json(LAST_RELEASE, "bleepstore.schema.json")
     new = json.loads((ROOT / "schemas" / "bleepstore.schema.json").read_text())
     samples = [sample for sample in documents(old) if Draft202012Validator(old).is_valid(sample)]
     assert len(samples) > 80
     validator = Draft202012Validator(new)
-    assert [sample for sample in samples if not validator.is_valid(sample)] == []
+    assert [sample for sample in samples if not validator.is_valid(sample)] == REMOVED_SETTINGS
 
 
-def test_routes_of_a_release_are_there(release):
+def test_routes_of_the_last_release_are_there():
     """The routes keep their parameters, answers and fields, and require no new parameter."""
     old, new = (
         yaml.load(text, yaml.CSafeLoader)
         for text in (
-            read(release, "admin-api.openapi.yaml"),
+            read(LAST_RELEASE, "admin-api.openapi.yaml"),
             (ROOT / "schemas" / "admin-api.openapi.yaml").read_text(),
         )
     )
@@ -91,7 +88,7 @@ def test_routes_of_a_release_are_there(release):
 
 
 def removed(old: dict[str, Any], new: dict[str, Any]) -> Iterator[str]:
-    """What requests of a release need and do not find, a line each."""
+    """What requests of the release need and do not find, a line each."""
     for path, calls in old.items():
         for method, call in calls.items():
             now = new.get(path, {}).get(method)

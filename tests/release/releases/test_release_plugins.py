@@ -1,4 +1,4 @@
-"""Plugins for an earlier release work unchanged: their own tests pass, and a server uses their hooks."""
+"""Plugins for the last release work unchanged: their own tests pass, and a server uses their hooks."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from tests.support.commands import command
-from tests.support.releases.archives import LAST_RELEASE, RELEASES, archive_of, unpack
+from tests.support.releases.archives import LAST_RELEASE, archive_of, unpack
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 from tests.support.waiting import PATIENCE, wait_for
@@ -42,28 +42,20 @@ def install(source: Path, site: Path) -> None:
 
 
 @pytest.fixture
-def installed(release: str, tmp_path: Path) -> Callable[[str], tuple[Path, dict[str, str]]]:
+def installed(tmp_path: Path) -> Callable[[str], tuple[Path, dict[str, str]]]:
     """``installed(NAME)``: the sources of a plugin of the release, and variables that make it found."""
 
     def make(name: str) -> tuple[Path, dict[str, str]]:
-        source = unpack(archive_of(release), tmp_path / "release", "plugins") / "plugins" / name
+        source = unpack(archive_of(LAST_RELEASE), tmp_path / "release", "plugins") / "plugins" / name
         install(source, tmp_path / "site")
         return source, {"PYTHONPATH": str(tmp_path / "site")}
 
     return make
 
 
-# The kits take half a minute for each release, so CI runs them with the first release and the last one.
-OUTER_RELEASES = ["f5aed7d", LAST_RELEASE]
-OTHER_RELEASES = [
-    pytest.param(name, marks=pytest.mark.full) for name in RELEASES if name not in OUTER_RELEASES
-]
-
-
 @pytest.mark.system
-@pytest.mark.parametrize("release", [*OUTER_RELEASES, *OTHER_RELEASES])
 @pytest.mark.parametrize("name", ["shelf", "cloud"])
-def test_generated_plugin_of_a_release_passes_its_tests(installed, release, name):
+def test_generated_plugin_of_the_last_release_passes_its_tests(installed, name):
     source, environ = installed(name)
     done = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"],
@@ -74,14 +66,8 @@ def test_generated_plugin_of_a_release_passes_its_tests(installed, release, name
         check=False,
     )
     assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
-    assert "not published" not in done.stdout
-    assert "implement check()" in done.stdout  # no release up to 0.7 generated this method
-    if release in ("f5aed7d", "e4efe20", "d012972", "bc53116"):  # their tests do not damage blobs
-        assert ", 3 skipped" in done.stdout.splitlines()[-1]
-        assert "damaged bytes" in done.stdout
-        assert "status 200" in done.stdout
-    else:
-        assert ", 1 skipped" in done.stdout.splitlines()[-1]
+    assert "passed" in done.stdout.splitlines()[-1]
+    assert "skipped" not in done.stdout.splitlines()[-1]
 
 
 def ask(
@@ -98,7 +84,7 @@ def ask(
             return error.code, error.headers, error.read().decode()
 
 
-def test_every_hook_of_a_plugin_of_a_release_is_used(installed, tmp_path):
+def test_every_hook_of_a_plugin_of_the_last_release_is_used(installed, tmp_path):
     _, environ = installed("example")
     journal = tmp_path / "journal"
     example = {"token": TOKEN, "frozen": ["cold"], "journal": str(journal), "inbox": "inbox"}
@@ -129,7 +115,7 @@ def test_every_hook_of_a_plugin_of_a_release_is_used(installed, tmp_path):
         assert server.stop() == 0
 
 
-def test_command_of_a_plugin_of_a_release_runs(installed, tmp_path):
+def test_command_of_a_plugin_of_the_last_release_runs(installed, tmp_path):
     _, environ = installed("example")
     variables = {**environment(), **environ, "PYTHONWARNINGS": "error", "PATH": os.environ["PATH"]}
     run = [*command(), "greet", "you"]

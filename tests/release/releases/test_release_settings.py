@@ -1,4 +1,4 @@
-"""The output of the configuration has every setting that a release printed."""
+"""The output of the configuration has every setting that the last release printed."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bleepstore.cli.main import main
 
 from tests.support.accounts import FIRST
 from tests.support.commands import run_command
-from tests.support.releases.archives import read_json
+from tests.support.releases.archives import LAST_RELEASE, read_json
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 
@@ -20,7 +20,7 @@ from tests.support.shell import environment
 @pytest.fixture(scope="module")
 def of_server(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Any]:
     """The settings in the admin API's GetConfiguration."""
-    server = ServerProcess(tmp_path_factory.mktemp("settings"), settings={"events": {"backlog": 77}})
+    server = ServerProcess(tmp_path_factory.mktemp("settings"))
     keys = {"BLEEPSTORE_AUTH_ACCESS_KEY": FIRST.access_key, "BLEEPSTORE_AUTH_SECRET_KEY": FIRST.secret_key}
     try:
         env = {**environment(), **keys, "AWS_ENDPOINT_URL": server.start().url}
@@ -39,6 +39,11 @@ def paths_of_schema(schema: dict[str, Any], at: str = "") -> Iterator[str]:
             yield from paths_of_schema(inner, f"{at}{name}.")
 
 
+def released_settings() -> set[str]:
+    """CHANGELOG.md has the step for each setting that is left out."""
+    return set(paths_of_schema(read_json(LAST_RELEASE, "bleepstore.schema.json"))) - {"events.most"}
+
+
 def paths_of_document(document: dict[str, Any], at: str = "") -> Iterator[str]:
     for name, value in document.items():
         yield at + name
@@ -46,19 +51,14 @@ def paths_of_document(document: dict[str, Any], at: str = "") -> Iterator[str]:
             yield from paths_of_document(value, f"{at}{name}.")
 
 
-def test_admin_api_has_all_settings_of_a_release(release, of_server):
-    expected = set(paths_of_schema(read_json(release, "bleepstore.schema.json")))
+def test_admin_api_has_all_settings_of_the_last_release(of_server):
+    expected = released_settings()
     assert len(expected) > 30
     assert expected - of_server.keys() == set()
 
 
-def test_admin_api_has_value_and_source_under_the_old_name(of_server):
-    assert of_server["events.most"] == of_server["events.backlog"]
-    assert of_server["events.most"]["value"] == 77
-
-
 @pytest.mark.parametrize("options", [(), ("--json",)])
-def test_config_show_has_all_settings_of_a_release(release, options, capsys):
+def test_config_show_has_all_settings_of_the_last_release(options, capsys):
     assert main(["config", "show", *options]) == 0
     shown = set(paths_of_document(yaml.safe_load(capsys.readouterr().out)))
-    assert set(paths_of_schema(read_json(release, "bleepstore.schema.json"))) - shown == set()
+    assert released_settings() - shown == set()
