@@ -25,6 +25,7 @@ from bleepstore.cli.main import main
 from bleepstore.config.loader import Choices, load
 from bleepstore.server.sockets import bind
 from bleepstore.settings import ConfigError, Settings
+from bleepstore.testing.plugin_hygiene import PluginHygiene
 from importlib_metadata import EntryPoint, entry_points
 
 from tests.support.waiting import async_wait_for
@@ -105,7 +106,7 @@ async def test_storage_wrappers_stand_before_the_backend(serve):
 
 async def test_metadata_engines_are_chosen_by_name(serve):
     async with serve() as (app, client):
-        assert type(app.services.metadata).__name__ == "ScratchEngine"
+        assert app.services.directory.name.startswith("bleepstore-scratch-")
         assert (await client.put("/bucket")).status_code == 200
 
 
@@ -441,3 +442,9 @@ def test_architecture_page_names_each_hook():
     table = page.partition("each with the prefix `bleepstore_`")[2].partition("\n\n")[0]
     hooks = {name for name in vars(hookspecs) if name.startswith("bleepstore_")}
     assert {f"bleepstore_{name}" for name in re.findall(r"`(\w+)`", table)} == hooks
+
+
+def test_example_imports_only_published_modules(monkeypatch):
+    monkeypatch.syspath_prepend(EXAMPLE / "src")
+    point = EntryPoint("example", "bleepstore_example.plugin:plugin", "bleepstore")
+    PluginHygiene().test_plugin_imports_published_modules_only(point)

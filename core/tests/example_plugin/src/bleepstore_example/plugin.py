@@ -104,9 +104,9 @@ def build_shelf(context: Context) -> StorageBackend:
 
 def build_scratch(context: Context) -> MetadataEngine:
     """An engine whose database goes with the process."""
-    from bleepstore_example.scratch import ScratchEngine
+    from bleepstore_example.scratch import scratch_engine
 
-    return ScratchEngine()
+    return scratch_engine(context)
 
 
 def section_of(context: Context) -> ExampleSettings:

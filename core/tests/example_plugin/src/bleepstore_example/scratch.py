@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import shutil
 import tempfile
+import weakref
+from dataclasses import replace
+from importlib.metadata import entry_points
 from pathlib import Path
 
-from bleepstore.sqlite.engine import SqliteEngine
+from bleepstore.metadata import MetadataEngine
+from bleepstore.plugin import Context
 
 
-class ScratchEngine(SqliteEngine):
-    """Goes with the process, and needs no durability."""
-
-    def __init__(self) -> None:
-        self._folder = tempfile.TemporaryDirectory(prefix="bleepstore-scratch-")
-        super().__init__(Path(self._folder.name) / "metadata.db", durable=False)
-
-    async def stop(self) -> None:
-        await super().stop()
-        self._folder.cleanup()
+def scratch_engine(context: Context) -> MetadataEngine:
+    """The class of the built-in engine is private, so this builds it from the spec of its plugin."""
+    (point,) = entry_points(group="bleepstore", name="sqlite")
+    (spec,) = point.load().bleepstore_metadata_engines()
+    folder = Path(tempfile.mkdtemp(prefix="bleepstore-scratch-"))
+    section = spec.section(path=folder / "metadata.db")
+    engine: MetadataEngine = spec.build(replace(context, section=section))
+    weakref.finalize(engine, shutil.rmtree, folder)
+    return engine
