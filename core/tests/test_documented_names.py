@@ -17,6 +17,7 @@ FOLDERS = ("core", "docs", "examples", "packaging", "plugins", "schemas", "specs
 PAGES = ("*.md", "specs/**/*.md", "docs/**/*.md", "core/*.md", "plugins/*/*.md", "examples/**/*.md")
 SOURCES = ("core/src/**/*.py", "plugins/*/src/**/*.py", "examples/*/src/**/*.py", "tools/*.py")
 TEXTS = sorted(path for pattern in (*PAGES, *SOURCES) for path in ROOT.glob(pattern))
+TEXTS.remove(ROOT / "CHANGELOG.md")  # it names what was removed
 NAME = re.compile(r"`~?([\w./-]*\w)[^`\n]*`")
 """The first word between backquotes."""
 NO_NAMES = {

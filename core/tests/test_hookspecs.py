@@ -106,7 +106,7 @@ async def test_storage_wrappers_stand_before_the_backend(serve):
 
 async def test_metadata_engines_are_chosen_by_name(serve):
     async with serve() as (app, client):
-        assert app.services.directory.name.startswith("bleepstore-scratch-")
+        assert app.services.metadata._path.parent.name.startswith("bleepstore-scratch-")
         assert (await client.put("/bucket")).status_code == 200
 
 
