@@ -27,6 +27,8 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
         self.url = f"http://{USER}:{quote(PASSWORD, safe='')}@{self.address}"
         self.requests: list[str] = []
         """Method and target of all accepted requests, such as ``CONNECT localhost:443``."""
+        self.moved_ports: dict[int, int] = {}
+        """Requests for one of these ports are sent to its value instead."""
 
 
 class _Handler(socketserver.StreamRequestHandler):
@@ -44,7 +46,8 @@ class _Handler(socketserver.StreamRequestHandler):
                     self.server.requests.append(f"{method} {target}")
                     url = urlsplit(f"//{target}" if method == "CONNECT" else target)
                     if replies is None:
-                        if upstream.connect_ex(("127.0.0.1", url.port)):
+                        port = self.server.moved_ports.get(url.port, url.port)
+                        if upstream.connect_ex(("127.0.0.1", port)):
                             self.wfile.write(b"HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\n\r\n")
                             return
                         replies = threading.Thread(target=self._pass_replies, args=[upstream], daemon=True)

@@ -10,8 +10,8 @@ from contextlib import suppress
 from urllib.parse import urlsplit
 
 _PORTS = iter(random.Random().sample(range(20_000, 27_800), 7_800))
-"""These are below the ports that systems give to clients, and below ``cluster_stores.FORMER_PORTS``. Each
-process of a run has its own order."""
+"""These are below the ports that systems give to clients, and below those that recorded stores name
+(``ClusterStores.former_ports``). Each process of a run has its own order."""
 
 
 def answers(url: str, timeout: float = 5.0) -> bool:

@@ -24,23 +24,47 @@ import struct
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
+import httpx
+
 from tests.release.releases.snapshot_stores import SnapshotStores
 from tests.release.releases.store_facts import Facts
 from tests.support.cluster.cluster_nodes import PORT
 from tests.support.commands import run_command
 from tests.support.releases.archives import FIRST
 from tests.support.server import ServerProcess
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
-FORMER_PORTS = range(27900, 27920)
-"""The databases name these ports of 127.0.0.1, and the nodes may try them first."""
 STATX_BTIME = 0x800
+
+
+@contextmanager
+def reserved(port: int) -> Iterator[None]:
+    """Make a port refuse connections, so that a store reaches no other program. Tests can share the port."""
+    with socket.socket() as bound:
+        bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        bound.bind(("127.0.0.1", port))
+        yield
+
+
+def wait_for_readiness(server: ServerProcess) -> None:
+    url = f"{server.url}/_bleepstore/health/ready"
+    wait_for(lambda: httpx.get(url, timeout=PATIENCE, trust_env=False).is_success, "readiness")
+
+
+def start(*nodes: ServerProcess) -> None:
+    for node in nodes:
+        node.launch()
+    for node in nodes:
+        node.wait_until_ready()
+        wait_for_readiness(node)
 
 
 class ClusterStores(SnapshotStores):
     """An unpacked copy of the archive."""
 
     release = "cca0934"
+    former_ports = range(27900, 27920)
+    """The databases name these ports of 127.0.0.1, and the nodes may try them first."""
 
     @contextmanager
     def cluster(self, *names: str) -> Iterator[list[ServerProcess]]:
@@ -49,11 +73,8 @@ class ClusterStores(SnapshotStores):
         peers = [f"{loopback}.{number}:{PORT}" for number in range(1, len(names) + 1)]
         nodes = [self._node(name, address, peers) for name, address in zip(names, peers, strict=True)]
         with ExitStack() as stack:
-            for port in FORMER_PORTS:
-                # A bound port refuses connections, so the nodes reach no other program. Tests can share it.
-                reserved = stack.enter_context(socket.socket())
-                reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-                reserved.bind(("127.0.0.1", port))
+            for port in self.former_ports:
+                stack.enter_context(reserved(port))
             for node in nodes:
                 stack.callback(node.kill)
             yield nodes

@@ -95,13 +95,13 @@ def dialect_facts(endpoint: str) -> Facts:
     oldest = s3.list_object_versions(**media, Prefix="denied")["Versions"][-1]["VersionId"]
     probes = {
         "dialect": admin(endpoint, "GET", "/server").get("dialect"),
-        "an ACL publishes nothing": _anonymous(f"{endpoint}/media/with-acl"),
+        "an ACL publishes nothing": anonymous_status(f"{endpoint}/media/with-acl"),
         "a leading slash is ignored": _status(s3, "get_object", **media, Key="/photos/a.jpg"),
         "BUCKET/* includes the bucket": _status(user, "list_objects_v2", **media),
         "a deny for all spares users": _status(user, "get_object", **media, Key="public/hidden"),
         "a deny includes versions": _status(user, "get_object", **media, Key="denied", VersionId=oldest),
     }
-    anonymous = {key: _anonymous(f"{endpoint}/media/{key}") for key in ("public/open", "public/hidden")}
+    anonymous = {key: anonymous_status(f"{endpoint}/media/{key}") for key in ("public/open", "public/hidden")}
     return {"bucket media": bucket_facts(s3, "media"), "MinIO's rules": probes, "bucket policy": anonymous}
 
 
@@ -109,7 +109,7 @@ def folder_facts(endpoint: str) -> Facts:
     """The folder ``share``, after the first scan."""
     s3 = client(endpoint)
     user = client(endpoint, USER)
-    wait_for(lambda: _anonymous(f"{endpoint}/_bleepstore/health/ready") == 200, "the first scan")
+    wait_for(lambda: anonymous_status(f"{endpoint}/_bleepstore/health/ready") == 200, "the first scan")
     names = [entry["Name"] for entry in s3.list_buckets()["Buckets"]]
     facts: Facts = {"buckets": {"names": names}}
     for bucket in names:
@@ -123,7 +123,9 @@ def folder_facts(endpoint: str) -> Facts:
                 "tags": ask(s3, "get_object_tagging", **which),
                 "acl": ask(s3, "get_object_acl", **which),
                 "user": _status(user, "head_object", **which),
-                "anonymous": _anonymous(s3.generate_presigned_url("get_object", which).partition("?")[0]),
+                "anonymous": anonymous_status(
+                    s3.generate_presigned_url("get_object", which).partition("?")[0]
+                ),
             }
         of_bucket["objects"] = pages(s3, "list_objects_v2", "Contents", Bucket=bucket)
         of_bucket["uploads"] = pages(s3, "list_multipart_uploads", "Uploads", Bucket=bucket)
@@ -164,5 +166,5 @@ def _status(s3: Any, operation: str, **parameters: Any) -> int:
     return int(ask(s3, operation, **parameters)["status"])
 
 
-def _anonymous(url: str) -> int:
+def anonymous_status(url: str) -> int:
     return httpx.get(url, timeout=PATIENCE, trust_env=False).status_code

@@ -6,11 +6,10 @@ import json
 import shutil
 from pathlib import Path
 
-import httpx
 import pytest
 
 from tests.release.releases.checksum_stores import FILE_SIZE
-from tests.release.releases.cluster_stores import ClusterStores
+from tests.release.releases.cluster_stores import ClusterStores, start, wait_for_readiness
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.snapshot_stores import folder_facts, snapshot_facts
 from tests.release.releases.store_facts import ask
@@ -18,7 +17,7 @@ from tests.support.cluster.cluster_nodes import client
 from tests.support.commands import run, run_command
 from tests.support.releases.store_clients import body
 from tests.support.server import ServerProcess
-from tests.support.waiting import PATIENCE, wait_for
+from tests.support.waiting import wait_for
 
 NEW = body("new", FILE_SIZE)
 
@@ -26,19 +25,6 @@ NEW = body("new", FILE_SIZE)
 @pytest.fixture
 def stores(tmp_path: Path) -> ClusterStores:
     return ClusterStores(tmp_path)
-
-
-def wait_for_readiness(server: ServerProcess) -> None:
-    url = f"{server.url}/_bleepstore/health/ready"
-    wait_for(lambda: httpx.get(url, timeout=PATIENCE, trust_env=False).is_success, "readiness")
-
-
-def start(*nodes: ServerProcess) -> None:
-    for node in nodes:
-        node.launch()
-    for node in nodes:
-        node.wait_until_ready()
-        wait_for_readiness(node)
 
 
 def content(node: ServerProcess, key: str) -> bytes:
