@@ -25,7 +25,6 @@ from bleepstore.access import (
     Scope,
     Users,
 )
-from bleepstore.interprocess import task_names
 from bleepstore.metadata import BucketRecord, MetadataEngine, ObjectRecord, UploadRecord
 from bleepstore.objects.body import BodyStream, IncomingBody, Sender
 from bleepstore.objects.encryption.customer_keys import CustomerKey
@@ -317,7 +316,7 @@ class Services(HashableValue):
 
     def report(self, task: str, text: str, progress: float | None = None) -> None:
         """Set the state of a background task, in one line, for ``bleepstore admin``."""
-        self.reports[task_names.reported_name(task)] = TaskReport(self.clock(), text, progress)
+        self.reports[task] = TaskReport(self.clock(), text, progress)
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

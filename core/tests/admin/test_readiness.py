@@ -128,11 +128,9 @@ async def test_first_probe_after_a_long_time_waits_for_the_storage(
     assert await first == "the storage is full"
 
 
-async def test_backend_with_unrelated_check_method_is_ready(probe: Readiness, backend: Backend):
-    """A backend for an earlier release of the contract."""
+async def test_unexpected_error_of_the_check_is_a_fault(probe: Readiness, backend: Backend):
+    async def check() -> None:
+        raise ConnectionResetError
 
-    def check(blob: str) -> bool:
-        return True
-
-    backend.check = check  # type: ignore[assignment]
-    assert await probe.fault() is None
+    backend.check = check  # type: ignore[method-assign]
+    assert await probe.fault() == "the storage fails"

@@ -126,7 +126,7 @@ def test_disabling_an_unknown_plugin_is_refused(distribution, found):
 # --- refusals ---------------------------------------------------------------------------------------
 
 
-def test_two_plugins_with_the_same_name_are_loaded_and_disabled_separately(distribution, found):
+def test_two_plugins_with_the_same_name_are_disabled_separately(distribution, found):
     distribution("shop-one", BACKEND.format(name="one"), plugin="same")
     distribution("shop-two", BACKEND.format(name="two"), plugin="same")
 
@@ -134,9 +134,9 @@ def test_two_plugins_with_the_same_name_are_loaded_and_disabled_separately(distr
         hook = discover(disabled, found=found()).manager.hook
         return sorted(spec.name for specs in hook.bleepstore_storage_backends() for spec in specs)
 
-    assert backends() == ["one", "two"]
     assert backends("shop-one:same") == ["two"]
-    assert backends("same") == []
+    assert backends("shop-two:same") == ["one"]
+    assert "write shop-one:same or shop-two:same" in refused(["same"], found=found())
 
 
 def test_misspelt_hook_is_refused_with_suggestion(distribution, found):
@@ -240,14 +240,14 @@ def test_plugin_with_name_of_another_plugin_is_refused(distribution, found, body
     message = refused(found=found())
     assert message.startswith("plugin b of shop-b: ")
     assert f"{kind} {name}" in message
-    assert "by plugin a of shop-a" in message
+    assert "of plugin a of shop-a" in message
 
 
 @pytest.mark.parametrize(
     ("body", "name", "kind", "cause"),
     [
-        (SECTION, "server", "configuration section", "by the core"),
-        (BACKEND, "inline_limit", "storage backend", "by the core"),
+        (SECTION, "server", "configuration section", "of the core"),
+        (BACKEND, "inline_limit", "storage backend", "of the core"),
         (SECTION, "my-disk", "configuration section", "a-z, 0-9 and _"),
     ],
 )
@@ -257,55 +257,6 @@ def test_plugin_with_name_of_the_core_is_refused(distribution, found, body, name
     assert message.startswith("plugin a of shop-a: ")
     assert f"{kind} {name}" in message
     assert cause in message
-
-
-def commands_of(plugins):
-    specs = [spec for specs in plugins.manager.hook.bleepstore_commands() for spec in specs]
-    assert len({spec.name for spec in specs}) == len(specs)
-    return {spec.name: spec.module for spec in specs}
-
-
-@pytest.mark.parametrize(
-    ("name", "requires_api", "wins"),
-    [
-        ("serve", "(2, 5)", False),
-        ("trace", "(2, 6)", True),
-    ],
-)
-def test_command_replaces_only_a_newer_built_in_one(distribution, found, name, requires_api, wins):
-    body = COMMAND.format(name=name) + BACKEND.format(name="disk")
-    distribution("shop-a", body, plugin="a", requires_api=requires_api)
-    owner = {"serve": "cli", "user": "iam"}.get(name, "admin")
-    built_in = entry_points(group=PROJECT, name=owner)
-    plugins = discover(found=[*built_in, *found()])
-    assert (commands_of(plugins)[name] == "hooks") is wins
-    assert plugins.inventory[-1].registers == ("commands", "storage_backends")
-    assert len(plugins.manager.notices) == (0 if wins else 1)
-    for notice in plugins.manager.notices:
-        assert notice.startswith("plugin a of shop-a: ")
-        assert f"command {name}" in notice
-        assert f"plugin {owner} of bleepstore-core" in notice
-        assert "not available" in notice
-    assert commands_of(discover(found=built_in))[name] != "hooks"
-
-
-def test_two_plugins_with_one_command_are_loaded(distribution, found):
-    for name in "ab":
-        distribution(f"shop-{name}", COMMAND.format(name="greet"), plugin=name)
-    plugins = discover(found=found())
-    assert list(commands_of(plugins)) == ["greet"]
-    assert plugins.manager.notices[0].startswith("plugin b of shop-b: ")
-    assert "command greet" in plugins.manager.notices[0]
-
-
-# The tests with the lowest versions of dependencies run without the plugin select.
-@pytest.mark.parametrize("name", ["lifecycle", *entry_points(group=PROJECT, name="select").names])
-def test_section_is_refused_if_the_built_in_one_is_not_newer(distribution, found, name):
-    distribution("shop-a", SECTION.format(name=name), plugin="a")
-    message = refused(found=[*entry_points(group=PROJECT, name="select"), *found()])
-    assert message.startswith("plugin a of shop-a: ")
-    assert f"section {name}" in message
-    assert "already used" in message
 
 
 def test_command_without_module_and_actions_is_refused(distribution, found):
@@ -420,7 +371,6 @@ ORDERED = """
 def test_hooks_run_built_ins_first_then_by_name_except_tryfirst_and_trylast(distribution, found):
     for name, options in (("b", ""), ("a", "(trylast=True)"), ("d", "(tryfirst=True)"), ("c", "")):
         distribution(f"shop-{name}", ORDERED.format(options=options), plugin=name)
-    distribution("shop-e", ORDERED.format(options=""), plugin="notifications")
     manager = discover(found=[*entry_points(group=PROJECT, name="notifications"), *found()]).manager
     order = [one.plugin_name for one in implementations(manager, "bleepstore_event_sinks")]
-    assert order == ["d", "notifications", "b", "c", "shop-e:notifications", "a"]
+    assert order == ["d", "notifications", "b", "c", "a"]

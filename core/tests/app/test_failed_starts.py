@@ -217,8 +217,8 @@ async def test_two_operations_for_the_same_request_refuse_to_start(tmp_path):
             return [row]
 
     message = await fails(create_app(settings(tmp_path), with_plugin(Plugin())))
-    assert "GetObject and MyGet" in message
-    assert "same requests" in message
+    assert message.startswith("plugin extra: ")
+    assert "request GET /BUCKET/KEY of plugin s3" in message
 
 
 @pytest.mark.parametrize("path", ["/elsewhere", "/_bleepstore"])
@@ -254,7 +254,7 @@ class TwoSinks:
 
 async def test_two_event_sinks_with_the_same_name_refuse_to_start(tmp_path):
     app = create_app(settings(tmp_path), with_plugin(TwoSinks()))
-    with pytest.raises(StartFailed, match="two event sinks are named 'hook'"):
+    with pytest.raises(StartFailed, match="event sink hook of plugin extra"):
         await app.start()
 
 

@@ -38,18 +38,11 @@ TARGET = """
         from bleepstore.settings import EventSettings
         return [TargetSpec(name="webhook", section=EventSettings, build=print)]
 """
-COMMAND = """
-    @hookimpl
-    def bleepstore_commands(self):
-        from bleepstore.plugin import CommandSpec
-        return [CommandSpec(name="lifecycle", help="count", module=__name__)]
-"""
 ACTION = """
     @hookimpl
     def bleepstore_commands(self):
         from bleepstore.plugin import CommandSpec
-        names = ("health", "tasks")
-        return [CommandSpec(name=name, parent="admin", help="count", module=__name__) for name in names]
+        return [CommandSpec(name="health", parent="admin", help="count", module=__name__)]
 
 def configure(parser):
     pass
@@ -61,15 +54,11 @@ def run(options):
 
 @pytest.fixture
 def install(distribution, monkeypatch):
-    def install(body="    pass", plugin="shop", requires_api="(2, 5)"):
-        monkeypatch.syspath_prepend(distribution("shop-x", body, plugin=plugin, requires_api=requires_api))
+    def install(body="    pass", plugin="shop"):
+        monkeypatch.syspath_prepend(distribution("shop-x", body, plugin=plugin))
 
     yield install
     sys.modules.pop("shop_x", None)
-
-
-def inactive(*disabled):
-    return {(one.distribution, one.name) for one in discover(disabled).inventory if not one.active}
 
 
 def test_each_folder_is_a_plugin_with_its_name():
@@ -110,16 +99,10 @@ def test_names_of_lazy_functions_exist():
         assert iscoroutinefunction(getattr(import_module(module), function)), name
 
 
-def test_name_of_a_third_party_does_not_disable_the_feature_that_took_it_later(install):
-    install(plugin="lifecycle")
-    assert inactive("lifecycle") == {("shop-x", "lifecycle")}
-    assert inactive("bleepstore-core:lifecycle") == {("bleepstore-features", "lifecycle")}
-
-
 @pytest.mark.anyio
 async def test_plugin_can_have_the_operations_of_a_disabled_feature_only(install, tmp_path):
     install(OPERATION)
-    with pytest.raises(StartFailed, match="PutBucketWebsite is registered twice"):
+    with pytest.raises(StartFailed, match="operation PutBucketWebsite of plugin websites"):
         await create_app(Settings(), discover(), data=tmp_path / "data").start()
     app = create_app(Settings(), discover(["websites"]), data=tmp_path / "data")
     await app.start()
@@ -130,8 +113,6 @@ async def test_plugin_can_have_the_operations_of_a_disabled_feature_only(install
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        ('name="RunInventory", path="/shop"', "plugin inventory already .* RunInventory"),
-        ('name="Shop", path="/buckets/{name}"', r"plugin admin already .* GET /buckets/\*"),
         ('name="Shop", path="shop"', r"path .* Shop .* /a/\{b\}"),
         ('name="Shop", path="/shop", permission=listing', "Shop has a permission"),
     ],
@@ -143,7 +124,7 @@ async def test_wrong_admin_call_stops_the_start(install, tmp_path, arguments, er
 
 
 @pytest.mark.full
-def test_plugin_adds_an_action_and_replaces_no_built_in_one(install, run, empty_folder):
+def test_plugin_adds_an_action_to_a_built_in_command(install, run, empty_folder):
     install(ACTION)
     assert run("admin", "health") == (7, "", "")
     assert re.search(r"health +count\n", run("admin", "--help")[1])
@@ -158,12 +139,6 @@ def test_action_of_a_plugin_reports_an_invalid_configuration(install, run, empty
     assert "keep-deleted" in run("admin", "--help")[1]
 
 
-def test_plugin_with_the_command_of_a_disabled_feature_gets_a_notice(install):
-    install(COMMAND)
-    (notice,) = discover(["lifecycle"]).manager.notices
-    assert notice.endswith("its command is not available")
-
-
 @pytest.mark.parametrize("command", [["undo"], ["admin", "inventory"], ["replication", "add"]])
 def test_command_of_a_feature_needs_no_valid_configuration_for_its_help(run, empty_folder, command):
     Path("bleepstore.yaml").write_text("plugins: {disabled: [unknown]}")
@@ -175,7 +150,7 @@ def test_command_of_a_feature_needs_no_valid_configuration_for_its_help(run, emp
 
 def test_plugin_can_have_the_kind_of_target_of_disabled_notifications(install):
     install(TARGET)
-    hook = discover(["notify"]).manager.hook
+    hook = discover(["notifications"]).manager.hook
     webhooks = [
         one for specs in hook.bleepstore_notification_targets() for one in specs if one.name == "webhook"
     ]

@@ -3,10 +3,9 @@
 import pytest
 from bleepstore.access import AclRight, Permission, Scope
 from bleepstore.app.plugins.discovery import DiscoveryError, discover
-from bleepstore.app.plugins.earlier_plugins import choose_operations
+from bleepstore.app.plugins.server_names import operation_table
 from bleepstore.config.loader import Choices, load
 from bleepstore.exchange import Operation
-from bleepstore.s3.router import OperationTable
 from bleepstore.s3.table import ROWS
 from bleepstore.settings import ConfigError
 from importlib_metadata import entry_points
@@ -44,15 +43,15 @@ def warnings(tmp_path):
 @pytest.mark.parametrize(
     "name",
     [
-        *("lifecycle", "bleepstore-core:lifecycle", "bleepstore-features:lifecycle", "notify"),
-        *("bleepstore-core:notify", "upkeep", "transfer", "bleepstore-core:transfer", "select"),
+        *("lifecycle", "bleepstore-features:lifecycle", "upkeep"),
+        *("transfer", "bleepstore-transfer:transfer", "select"),
     ],
 )
 def test_name_of_a_missing_plugin_can_be_disabled(name):
     assert "lifecycle" in discover([name], KERNEL).manager.missing_features
 
 
-@pytest.mark.parametrize("name", ["lifecycles", "other:lifecycle", "bleepstore-core:select"])
+@pytest.mark.parametrize("name", ["lifecycles", "other:lifecycle", "bleepstore-core:lifecycle", "notify"])
 def test_other_name_is_refused(name):
     with pytest.raises(DiscoveryError, match="no plugin is named"):
         discover([name], KERNEL)
@@ -74,7 +73,10 @@ def test_variables_of_missing_features_are_accepted_with_warnings(warnings):
 
 
 def test_disabled_missing_features_get_no_warning(warnings):
-    assert warnings(SETTINGS, WEBHOOK, disabled=["notify", "bleepstore-core:replication", "websites"]) == []
+    assert (
+        warnings(SETTINGS, WEBHOOK, disabled=["notifications", "bleepstore-features:replication", "websites"])
+        == []
+    )
 
 
 def test_misspelled_type_of_a_target_is_still_refused(warnings):
@@ -95,9 +97,8 @@ def test_any_plugin_can_have_an_operation_of_a_missing_feature(name, handler):
         handler=handler,
     )
     manager = discover(found=KERNEL).manager
-    rows, replacements = choose_operations(manager, [*(("s3", row) for row in ROWS), ("shop", own)])
-    assert OperationTable(rows).find("DELETE", Scope.BUCKET, {"lifecycle": ""}, {}) is own
-    assert replacements == []
+    table = operation_table(manager, [*(("s3", row) for row in ROWS), ("shop", own)])
+    assert table.find("DELETE", Scope.BUCKET, {"lifecycle": ""}, {}) is own
 
 
 @pytest.mark.parametrize(("disabled", "is_warned"), [([], True), (["backup"], False)])

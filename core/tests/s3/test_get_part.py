@@ -6,7 +6,6 @@ from functools import partial
 
 import pytest
 from bleepstore.http.dates import http_date
-from bleepstore.metadata import MetadataEngine
 from bleepstore.s3.upload import complete as completion
 
 pytestmark = pytest.mark.anyio
@@ -132,10 +131,8 @@ async def test_lost_part_is_an_error(house, upload):
     assert result(await upload.get(1)) == (500, b"InternalError")
 
 
-async def test_engine_without_the_reads_answers_501(house, upload, monkeypatch):
-    monkeypatch.setattr(type(house.engine), "part_segments", MetadataEngine.part_segments)
+async def test_completed_part_of_an_engine_without_iam_reads_answers_501(house, upload, monkeypatch):
     monkeypatch.setattr(type(house.engine), "iam_seq", None)
-    assert result(await upload.get(2)) == (501, b"NotImplemented")
     await upload.complete(1, 3)
     assert result(await upload.get(2)) == (501, b"NotImplemented")
 

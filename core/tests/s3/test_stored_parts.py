@@ -7,7 +7,6 @@ from base64 import b64encode
 from functools import partial
 
 import pytest
-from bleepstore.metadata import MetadataEngine
 from bleepstore.objects.store import ObjectStore
 from bleepstore.s3.upload import complete as completion
 from bleepstore.storage import Damaged, DiskUnavailable, Unavailable
@@ -146,12 +145,8 @@ async def test_complete_verifies_an_unannounced_composite_checksum(house, upload
     assert (await complete(house, upload, x_amz_checksum_sha256=f"{value}-3")).status == 200
 
 
-@pytest.mark.parametrize("limited", ["backend", "engine"])
-async def test_complete_with_unreadable_parts_refuses_only_the_checksum(house, upload, monkeypatch, limited):
-    if limited == "backend":
-        monkeypatch.setattr(house.services.objects, "open_part", partial(ObjectStore.open_part, None))
-    else:
-        monkeypatch.setattr(house.engine, "part_segments", partial(MetadataEngine.part_segments, None))
+async def test_complete_with_unreadable_parts_refuses_only_the_checksum(house, upload, monkeypatch):
+    monkeypatch.setattr(house.services.objects, "open_part", partial(ObjectStore.open_part, None))
     assert (await complete(house, upload, x_amz_checksum_crc32=crc32(b"onetwothree"))).status == 501
     assert await content(house) == b"old"
     assert (await complete(house, upload)).status == 200

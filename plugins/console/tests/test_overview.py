@@ -130,7 +130,7 @@ def test_unknown_span_is_refused_by_the_call(server):
 
 @pytest.mark.full
 def test_disabled_features_have_no_pages_and_no_charts(start, sign_in):
-    settings = {"metrics": {"enabled": False}, "plugins": {"disabled": ["notify", "keys"]}}
+    settings = {"metrics": {"enabled": False}, "plugins": {"disabled": ["notifications", "keys"]}}
     server = start(settings=settings)
     console = sign_in(of=server)
     assert call(server, "GET", "server")["disabled_features"] == ["notifications"]

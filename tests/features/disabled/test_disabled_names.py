@@ -1,7 +1,4 @@
-"""Plugins keep the names and the order of release 0.4, in which ``bleepstore-core`` had all features.
-
-If a name in ``plugins.disabled`` no longer covered lifecycle, objects would expire after an upgrade.
-"""
+"""The order of the built-in plugins, and the plugins that each name in ``plugins.disabled`` disables."""
 
 import pytest
 from bleepstore.app.plugins.discovery import discover
@@ -11,14 +8,13 @@ OF_THE_CORE = [
     *("monitoring", "notifications", "rehearsal", "replication", "s3", "sqlite", "transfer", "undo"),
     *("upkeep", "websites"),
 ]
-"""The plugins of ``bleepstore-core`` 0.4, in the order of their hooks."""
+"""Plugins of the core, the features and transfer, in the order of their hooks."""
 KERNEL = {"admin", "auth", "cli", "keys", "monitoring", "s3", "sqlite", "transfer", "upkeep"}
 FEATURES = set(OF_THE_CORE) - KERNEL
 DISABLED_BY = {
     **{name: {name} for name in OF_THE_CORE},
     "admin": {"admin", "endpoints"},
     "upkeep": {"upkeep", "cleanup", "lifecycle", "inventory", "analytics", "access_log"},
-    "notify": {"notifications"},
 }
 
 
@@ -30,10 +26,11 @@ def test_plugins_of_the_core_come_first_in_the_order_of_their_names():
     assert plugins.manager.core < plugins.manager.built_ins
 
 
-@pytest.mark.parametrize("prefix", ["", "bleepstore-core:"])
+@pytest.mark.parametrize("has_distribution", [False, True])
 @pytest.mark.parametrize("name", DISABLED_BY)
-def test_name_disables_the_same_plugins_as_in_release_0_4(prefix, name):
-    plugins = discover([f"{prefix}{name}"])
+def test_name_disables_its_plugins(name, has_distribution):
+    distributions = {plugin.name: plugin.distribution for plugin in discover().inventory}
+    plugins = discover([f"{distributions[name]}:{name}" if has_distribution else name])
     assert {plugin.name for plugin in plugins.inventory if not plugin.active} == DISABLED_BY[name]
     assert plugins.manager.disabled_features == DISABLED_BY[name] & FEATURES
 

@@ -14,15 +14,14 @@ DISABLED = "notifications is disabled"
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("name", ["notifications", "notify"])
-def test_events_wait_until_the_feature_is_enabled_again(server, webhook, name):
+def test_events_wait_until_the_feature_is_enabled_again(server, webhook):
     server.prelude = IMPATIENT
     follow(server.start().s3, "photos")
     webhook.answer = lambda bucket, key: 503
     server.s3.put_object(Bucket="photos", Key="before")
     wait_for_problem(server, "notification-target-failing")
     wait_for(lambda: server.rows("SELECT 1 FROM iam WHERE name = 'problems/failing'"))
-    server.restart(plugins={"disabled": [name]})
+    server.restart(plugins={"disabled": ["notifications"]})
     webhook.answer = lambda bucket, key: 200
     server.s3.put_object(Bucket="photos", Key="while")
     (problem,) = problems(server)

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.system
 PACKAGE = "needs the plugin bleepstore-features"
 TEST_SERVER = """
 from bleepstore.testing import Server
-with Server({"plugins": {"disabled": ["notify"]}}) as configured, Server() as server:
+with Server({"plugins": {"disabled": ["notifications"]}}) as configured, Server() as server:
     server.create_bucket("photos")
     server.reset()
 """

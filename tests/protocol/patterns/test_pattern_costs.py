@@ -53,7 +53,6 @@ BUILT_AT_RUN_TIME = {
     "bleepstore_transfer.bucket_settings:renamed",
     # Matched only at the start of a text, and no two repetitions can read the same characters.
     "bleepstore.admin.routes:_admin_route",
-    "bleepstore.app.plugins.features_in_use:_use",
     "bleepstore.s3.control:_job_row",
     "bleepstore_console.policies.explanations:_deciding_line",
     "bleepstore_features.jobs.operations.calls:_row",

@@ -7,7 +7,6 @@ include them: a snapshot has objects that were deleted, and may be the only way 
 from __future__ import annotations
 
 from bleepstore.access import AclRight, Permission, Scope
-from bleepstore.admin.shared_actions import shared_action_refusal
 from bleepstore.admin_calls import AdminError
 from bleepstore.auth.policies.actions import SNAPSHOT_REMOVAL
 from bleepstore.auth.policies.decision import is_allowed, refusal
@@ -79,7 +78,7 @@ async def snapshot_refusal(x: Exchange, bucket: BucketRecord, permission: Permis
     if permission is None:
         return None
     access = Access(identity=x.identity, permission=permission, bucket=bucket, exchange=x)
-    return await shared_action_refusal(access) if await is_allowed(access) else refusal(access)
+    return None if await is_allowed(access) else refusal(access)
 
 
 async def authorize_snapshots(

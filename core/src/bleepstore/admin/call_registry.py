@@ -13,9 +13,6 @@ class CallRegistry(NamedTuple):
     """The admin calls of all plugins, in ``Services.shared``. The hooks run once, at the first use."""
 
     calls: Callable[[], Sequence[CallSpec]]
-    shared_actions: Callable[[], frozenset[str]]
-    """The actions of built-in calls that a third party uses too, in lower case."""
-    has_foreign_calls: bool
 
 
 class FirstCalls(NamedTuple):

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from functools import cached_property
 from urllib.parse import parse_qsl
 
-from bleepstore.admin.call_registry import CallRegistry, FirstCalls
+from bleepstore.admin.call_registry import FirstCalls
 from bleepstore.admin.readiness import Readiness
 from bleepstore.errors import RETRY_AFTER
 from bleepstore.exchange import AsgiApplication, Services
@@ -61,8 +61,7 @@ class Endpoints:
     async def _ready(self, query: str) -> Health:
         """Report whether metadata and storage can be read and written, so that requests will succeed.
 
-        ``files=true`` also waits for the files of a node. It is not a path, because earlier releases must
-        pass the same probe, and they ignore a query.
+        ``files=true`` also waits for the files of a node.
         """
         wanted = dict(parse_qsl(query, keep_blank_values=True)).get("files", "false")
         if wanted not in ("true", "1", "false", "0"):
@@ -126,8 +125,7 @@ class LazyAdminApi:
     def _api(self) -> AsgiApplication:
         from bleepstore.admin.api import AdminApi
 
-        may_be_replaced = self._services.shared[CallRegistry].has_foreign_calls
         first_calls = self._services.shared.get(FirstCalls)
-        if first_calls is None or may_be_replaced:
+        if first_calls is None:
             return AdminApi(self._services)
         return AdminApi(self._services, first_calls.load())

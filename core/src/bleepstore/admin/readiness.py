@@ -38,14 +38,15 @@ OLD_SECONDS = 20.0
 """Seconds after which an answer is too old to describe the present state."""
 USERS_TIMEOUT = 15.0
 """Seconds for which a process is not ready because users of the configuration are missing. It has a limit,
-because a cluster with an older node cannot create them."""
+because the store may be unable to take them."""
 SILENT = "the storage does not answer"
+FAILING = "the storage fails"
 REASONS: Sequence[tuple[type[StorageFault], str]] = (
     (AccessRefused, "the storage refuses this server's access"),
     (OutOfSpace, "the storage is full"),
     (StoreMismatch, "the storage does not hold this store"),
     (Unavailable, SILENT),
-    (StorageFault, "the storage fails"),
+    (StorageFault, FAILING),
 )
 """Replies to probes by kind of fault. Anyone can send a probe, so the details are only in the log."""
 
@@ -166,8 +167,9 @@ class StorageProbe:
             await self._backend.check()
         except StorageFault as fault:
             self._note(next(text for kind, text in REASONS if isinstance(fault, kind)), str(fault))
-        except Exception:  # for example an unrelated method ``check`` in a backend for an earlier release
+        except Exception as error:  # a backend must raise only StorageFault, but the storage did not answer
             log.debug("cannot query the storage", exc_info=True)
+            self._note(FAILING, f"its check raised {type(error).__name__}")
         else:
             self._note(None, "")
         finally:

@@ -21,6 +21,10 @@ NO_ADMIN_API = (
 )
 
 
+class PlaceholderRoute(Route):
+    """Answers 501 unless a plugin serves the path."""
+
+
 def routes(endpoints: Endpoints) -> list[Route]:
     # Not a Mount: it would hide the routes of other plugins below the same path.
     return [
@@ -28,7 +32,7 @@ def routes(endpoints: Endpoints) -> list[Route]:
             Route(path, check, methods=["GET"], name="live" if path.endswith("live") else "ready")
             for path, check in endpoints.health_checks.items()
         ),
-        Route("/minio/admin/{path:path}", _no_admin_api, methods=["GET", "PUT", "POST", "DELETE"]),
+        PlaceholderRoute("/minio/admin/{path:path}", _no_admin_api, methods=["GET", "PUT", "POST", "DELETE"]),
         _admin_route(endpoints),
     ]
 
@@ -46,7 +50,7 @@ def routes_of_removed(parts: Iterable[BundledPart]) -> Iterator[Route]:
         message = f"This path needs the plugin {part.name}, which is not installed on this server."
         refusal = JSONResponse({"code": "NotImplemented", "message": message}, status_code=501)
         for path in part.routes:
-            yield Route(path, refusal)
+            yield PlaceholderRoute(path, refusal)
 
 
 async def _no_admin_api(request: Request) -> Response:

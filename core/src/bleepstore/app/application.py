@@ -19,7 +19,7 @@ from socket import socket
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 from bleepstore.admin.call_registry import CallRegistry
-from bleepstore.app.background import BackgroundRunner, with_distinct_names
+from bleepstore.app.background import BackgroundRunner
 from bleepstore.app.lifespan import Lifespan, answer_without_slash
 from bleepstore.app.needed_plugins import check_needed_plugins
 from bleepstore.app.new_store import (
@@ -34,7 +34,7 @@ from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.app.plugins.hook_results import one_line
 from bleepstore.app.plugins.hooks import Hooks
 from bleepstore.app.plugins.hooks import StartFailed as StartFailed
-from bleepstore.app.plugins.plugin_manager import Manager, Replacement
+from bleepstore.app.plugins.plugin_manager import Manager
 from bleepstore.app.plugins.plugin_routes import plugin_routes
 from bleepstore.app.plugins.signed_api_handlers import signed_api_handlers
 from bleepstore.app.provisioning.configured_buckets import (
@@ -81,6 +81,7 @@ from bleepstore.objects.store import ObjectStore
 from bleepstore.objects.store_factory import make_store, wrap_storage
 from bleepstore.optional.bundled_parts import RemovedParts
 from bleepstore.plugin import (
+    ApiSpec,
     BackgroundTask,
     ConsoleSpec,
     Context,
@@ -152,13 +153,12 @@ class App:
             self._shared[SharedMemory] = memory = SharedMemory()
             self._running.callback(memory.close)
             self._shared[RemovedParts] = self._manager.removed_parts
-            self._shared[OperationTable], replacements = self._hooks.operation_table(self._context())
+            self._shared[OperationTable] = self._hooks.operation_table(self._context())
             self.services = services = await self._open_engines()
             guard_clock(services)
             dialect = await self._open_dialect(record=True)
             context, users = self._context(), await user_provisioning(services)
             if services.metadata.is_writer:
-                await self._check_replacements([*self._manager.replacements, *replacements])
                 self._new_store.warn_of_older_keys(services.settings)
                 await warn_of_keys(services, key_file=users is None)  # otherwise after the users are applied
             warnings = self._check_settings(services.storage, services.objects)
@@ -178,8 +178,6 @@ class App:
             if self._hooks.has_foreign_admin_calls() or self._hooks.has_third_party("metrics"):
                 self._shared[CallRegistry].calls()  # so that mistakes stop the start
                 self._shared[MetricRegistry].sources()
-                for line in self._hooks.call_notices if services.metadata.is_writer else ():
-                    log.warning("%s", line)
             sinks = self._hooks.sinks(context)
             self._shared[NewSinks] = NewSinks(sinks)
             if not services.metadata.replicated:
@@ -194,19 +192,21 @@ class App:
             problems = self._problems_task(context, checks)
             self._entry = entry = self._new_entry(context, dialect)
             self._running.callback(entry.close)
-            of_plugins = self._hooks.by_plugin("background_tasks", BackgroundTask, context=context)
-            tasks: Sequence[BackgroundTask] = [task for _, task in of_plugins]
-            tasks = (BackgroundTask(name="quotas", run=report_full_quotas), *tasks)
-            if self.console:
-                tasks = (*tasks, *self._console_tasks())
+            first_tasks = [BackgroundTask(name="quotas", run=report_full_quotas)]
             if services.metadata.replicated:  # a node must start even if the others do not answer
-                tasks = (BackgroundTask(name="provisioning", run=provision), *tasks)
+                first_tasks.insert(0, BackgroundTask(name="provisioning", run=provision))
             if users is not None:  # on each node: only the node itself knows its configuration
-                tasks = (BackgroundTask(name="users", run=users.run, per="node"), *tasks)
+                first_tasks.insert(0, BackgroundTask(name="users", run=users.run, per="node"))
             if dialect is not None:
-                tasks = (BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node"), *tasks)
-            tasks = (*tasks, delivery(sinks), problems)
-            tasks = with_distinct_names(tasks, self._hooks.of_third_parties(of_plugins))
+                first_tasks.insert(
+                    0, BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node")
+                )
+            of_plugins = self._hooks.by_plugin("background_tasks", BackgroundTask, context=context)
+            last_tasks = [*(self._console_tasks() if self.console else ()), delivery(sinks), problems]
+            # Two tasks with one name would overwrite each other's reports.
+            of_core = [task.name for task in (*first_tasks, *last_tasks)]
+            self._hooks.check_named("background task", of_plugins, of_core)
+            tasks = [*first_tasks, *(task for _, task in of_plugins), *last_tasks]
             self._shared[BackgroundRunner] = background = BackgroundRunner(tasks, services)
             background.start()
             self._running.push_async_callback(background.stop)
@@ -256,8 +256,10 @@ class App:
         services = self.services
         resolvers = self._hooks.all("address_resolvers", AddressResolver, context=context)
         wrappers = self._hooks.all("exchange_wrappers", callable, context=context)
-        starlette = plugin_routes(self._hooks, context, services)
-        routing = Routing(services, resolvers, wrappers, signed_api_handlers(self._hooks, context, services))
+        apis = self._hooks.by_plugin("signed_apis", ApiSpec, context=context)
+        api_handlers = signed_api_handlers((api for _, api in apis), services)
+        starlette = plugin_routes(self._hooks, context, services, apis)
+        routing = Routing(services, resolvers, wrappers, api_handlers)
         observers = self._hooks.all("reply_observers", callable, context=context)
         entry = RehearsalHooks.of(services).entry or S3Entry
         routed = routing.answer, routing.find
@@ -282,16 +284,6 @@ class App:
         services.shared[ProblemMonitor] = monitor
         services.problems.own_status = monitor.own_status
         return BackgroundTask(name="problems", run=monitor.run, per="node")
-
-    async def _check_replacements(self, replacements: Sequence[Replacement]) -> None:
-        """Log the names that plugins share. Raises StartFailed if one replaces a feature that is in use."""
-        if replacements:
-            from bleepstore.app.plugins.features_in_use import refusal
-
-            if reason := await refusal(self.services.metadata, replacements):
-                raise StartFailed(reason)
-        for line in (*replacements, *self._manager.notices):
-            log.warning("%s", line)
 
     async def open(self, *, create: bool = False, claim: Claim = False, shared: bool = False) -> None:
         """Open only the engines, for a command: see :func:`open_store`. Raises StartFailed."""

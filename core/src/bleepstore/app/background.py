@@ -10,11 +10,9 @@ import asyncio
 import contextlib
 import logging
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from time import monotonic
 
 from bleepstore.exchange import Services
-from bleepstore.interprocess.task_names import SUFFIX, running_task
 from bleepstore.metadata import MetadataBusy, MetadataOutage
 from bleepstore.monitoring.failing_work import report_crash
 from bleepstore.plugin import BackgroundTask
@@ -26,20 +24,6 @@ POLL_INTERVAL = 1.0
 """Seconds between two checks of the roles."""
 
 log = logging.getLogger("bleepstore.app")
-
-
-def with_distinct_names(
-    tasks: Sequence[BackgroundTask], of_third_parties: Sequence[BackgroundTask]
-) -> list[BackgroundTask]:
-    """Rename each built-in task whose name a third party has. They would overwrite each other's reports."""
-    taken = {task.name for task in of_third_parties}
-    distinct = []
-    for task in tasks:
-        if task.name in taken and task not in of_third_parties:
-            distinct.append(replace(task, name=task.name + SUFFIX))
-        else:
-            distinct.append(task)
-    return distinct
 
 
 class BackgroundRunner:
@@ -100,7 +84,6 @@ class BackgroundRunner:
                 self._services.reports.pop(one.name, None)
 
     async def _keep(self, task: BackgroundTask) -> None:
-        running_task.set(task.name)
         report = self._services.report
         while True:
             report(task.name, "runs")

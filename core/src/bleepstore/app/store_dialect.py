@@ -39,7 +39,9 @@ def check_dialect_names(hooks: Hooks, server: ServerSettings) -> None:
 
 def _build(hooks: Hooks, name: str, subject: str) -> Dialect:
     """Build the named dialect. Raises StartFailed with a message that begins with ``subject``."""
-    specs = hooks.all("dialects", DialectSpec)
+    of_plugins = hooks.by_plugin("dialects", DialectSpec)
+    hooks.check_named("dialect", of_plugins, [AWS])
+    specs = [spec for _, spec in of_plugins]
     for spec in specs:
         if spec.name == name:
             dialect: Dialect = spec.build()

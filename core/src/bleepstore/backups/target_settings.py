@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bleepstore.config.backup_key import backup_section, configured_target, shared_key_warnings
+from bleepstore.config.backup_key import configured_target, shared_key_warnings
 from bleepstore.optional.parts import part_with
 from bleepstore.settings import Settings
 
@@ -15,7 +15,7 @@ def backup_warnings(settings: Settings) -> list[str]:
 
 
 def _unused_settings(settings: Settings, url: str) -> Iterator[str]:
-    if backup_section(settings) is None:
+    if "backup" not in settings.sections:
         return
     given = {name: source for name, source in settings.sources.items() if name.startswith("backup.")}
     given.pop("backup.to", None)

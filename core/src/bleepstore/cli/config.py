@@ -70,7 +70,7 @@ def _check(options: Namespace) -> None:
         if loaded.missing_backends:
             raise CommandFailed("; ".join(loaded.missing_backends))
         for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
-            if spec.check is not None and isinstance(loaded.settings.sections.get(spec.name), spec.section):
+            if spec.check is not None and spec.name in loaded.settings.sections:
                 spec.check(loaded.settings)
         warnings += map(loaded.with_source, backup_warnings(loaded.settings))
         warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)

@@ -321,9 +321,8 @@ def _banner(
 def _backup_lines(settings: Settings) -> list[str]:
     if (database := database_path(settings)) is not None and is_trial(database):
         return ["  trial       nothing is sent out, and nothing expires"]
-    section: Any = settings.sections.get("backup")  # a plugin for an earlier release may have this name
-    is_scheduled = hasattr(section, "include_keys") and section.to
-    if not is_scheduled:
+    section: Any = settings.sections.get("backup")
+    if section is None or not section.to:
         return []
     every = format_duration(section.every / 1000)
     return [f"  backups     {section.to}, every {every}{section.at and f' at {section.at}'}"]

@@ -14,7 +14,6 @@ import sys
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import cache
 from importlib import import_module
 from itertools import pairwise
 from pathlib import Path
@@ -26,8 +25,6 @@ from bleepstore.optional.parts import PARTS
 from bleepstore.terminal import DONE, FAILED, INTERRUPTED, CommandFailed, print_error, print_result, printable
 
 if TYPE_CHECKING:
-    from importlib_metadata import EntryPoint
-
     from bleepstore.plugin import CommandSpec
 
 
@@ -58,7 +55,7 @@ class Parser(argparse.ArgumentParser):
 
     @property
     def is_built_in(self) -> bool:
-        from bleepstore.app.plugins.built_in_names import is_built_in
+        from bleepstore.optional.own_packages import is_built_in
 
         return self.spec is not None and is_built_in((*self.spec.actions, self.spec)[0].module)
 
@@ -257,15 +254,13 @@ def _parser_with(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> P
 
 
 def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
-    """The commands, from as few plugins as ``given`` needs. Of two with the same name, the first counts."""
+    """The commands, from as few plugins as ``given`` needs."""
     from bleepstore.app.plugins.discovery import installed_plugins, is_feature, permanent_commands
     from bleepstore.cli.plugin import plugin
 
-    installed = cache(installed_plugins)  # the search reads a file of each distribution
-    replacing = _replacing_commands(given, installed)
-    specs = [*replacing, *plugin.bleepstore_commands()]
+    specs = [*plugin.bleepstore_commands()]
     if not _has_command(specs, given):
-        for point in sorted(installed(), key=is_feature):
+        for point in sorted(installed_plugins(), key=is_feature):
             specs += permanent_commands(point)
             if _has_command(specs, given):
                 break
@@ -282,22 +277,15 @@ def _commands(given: Sequence[str] | None) -> Sequence[CommandSpec]:
         except Exception:  # show help even if a plugin or the configuration is broken
             if given is None or (unknown and not unknown[0].startswith("-") and not may_be_alias):
                 raise
-    return [_with_added_actions(spec, specs, replacing) for spec in specs if not spec.parent]
+    return [_with_added_actions(spec, specs) for spec in specs if not spec.parent]
 
 
-def _with_added_actions(
-    command: CommandSpec, specs: Sequence[CommandSpec], replacing: Sequence[CommandSpec]
-) -> CommandSpec:
-    """A command with the specs whose parent it is. Those in ``replacing`` displace its own actions."""
+def _with_added_actions(command: CommandSpec, specs: Sequence[CommandSpec]) -> CommandSpec:
+    """A command with the specs whose parent it is."""
     if not command.actions:
         return command
-    replaced = {spec.name for spec in replacing if spec.parent == command.name}
-    kept = [action for action in command.actions if action.name not in replaced]
     added = [spec for spec in specs if spec.parent == command.name]
-    # The examples of a replaced action would appear in the help of the plugin's action.
-    calls = [f"bleepstore {command.name} {name} " for name in replaced]
-    examples = [line for line in command.examples if not any(call in f"{line} " for call in calls)]
-    return replace(command, actions=[*kept, *added], examples=examples)
+    return replace(command, actions=[*command.actions, *added])
 
 
 def _has_command(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> bool:
@@ -307,35 +295,6 @@ def _has_command(specs: Sequence[CommandSpec], given: Sequence[str] | None) -> b
     if spec is None or not spec.actions:
         return spec is not None
     return any(one.name == action for one in (*spec.actions, *(one for one in specs if one.parent == name)))
-
-
-def _replacing_commands(
-    given: Sequence[str] | None, installed: Callable[[], Sequence[EntryPoint]]
-) -> Sequence[CommandSpec]:
-    """The commands and actions of earlier plugins that replace built-in ones, if ``given`` could mean one."""
-    from bleepstore.app.plugins.built_in_names import action_kind, added_in, is_built_in
-    from bleepstore.plugin import OLDEST_API_VERSION, CommandSpec
-
-    if given and given[0] not in ("-h", "--help") and added_in("command", given[0]) <= OLDEST_API_VERSION:
-        return ()
-    if all(is_built_in(point.module) for point in installed()):
-        return ()
-    from bleepstore.app.plugins.hook_results import contributions
-    from bleepstore.app.plugins.plugin_manager import Replacement
-    from bleepstore.cli.options import discover_plugins
-
-    try:
-        manager = discover_plugins(named_configuration(given or ()), warn=False).manager
-    except (CommandFailed, OSError):  # the command reports it, if it needs the configuration
-        return ()
-    replacing = []
-    # In the order in which pluggy calls them, which decides between the actions of two third parties.
-    for implementation in reversed(manager.hook.bleepstore_commands.get_hookimpls()):
-        for spec in contributions(implementation, CommandSpec):
-            kind = action_kind(spec.parent) if spec.parent else "command"
-            if Replacement(implementation.plugin_name, kind, spec.name) in manager.replacements:
-                replacing.append(spec)
-    return replacing
 
 
 def named_configuration(given: Sequence[str]) -> Path | None:

@@ -42,6 +42,4 @@ def run(options: Namespace) -> int:
         print_result(
             "To add several extras, list them all in one command: each command replaces the previous one."
         )
-    for line in (*plugins.manager.replacements, *plugins.manager.notices):
-        print_result(str(line))
     return DONE

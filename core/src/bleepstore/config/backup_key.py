@@ -13,15 +13,9 @@ from bleepstore.objects.encryption.root_keys import LocalProvider, read_key_file
 from bleepstore.settings import Settings
 
 
-def backup_section(settings: Settings) -> object | None:
-    """The local backend's section ``backup``, unless it is absent or an older plugin has taken its name."""
-    section = settings.sections.get("backup")
-    return section if hasattr(section, "include_keys") else None
-
-
 def configured_target(settings: Settings) -> tuple[str, Path | None]:
     """The values of ``backup.to`` and ``backup.key_file``."""
-    section = backup_section(settings)
+    section = settings.sections.get("backup")
     return getattr(section, "to", ""), getattr(section, "key_file", None)
 
 

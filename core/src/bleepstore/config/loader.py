@@ -89,13 +89,12 @@ class Choices(HashableValue):
         engines = [spec for specs in hook.bleepstore_metadata_engines() for spec in specs]
         providers = [spec for specs in hook.bleepstore_key_providers() for spec in specs]
         tops = [spec for specs in hook.bleepstore_sections() for spec in specs]
-        replaced = any(spec.name == "encryption" for spec in tops)  # by a plugin from before that section
         urls = [(spec.name, spec.url_setting) for spec in tops if spec.url_setting]
         further = {spec.name: section_beside_url(spec) for spec in with_urls(backends)} if urls else {}
         named = (
             *((f"storage.{spec.name}", spec.section) for spec in backends),
             *((f"metadata.{spec.name}", spec.section) for spec in engines),
-            *((f"encryption.{spec.name}", spec.section) for spec in providers if not replaced),
+            *((f"encryption.{spec.name}", spec.section) for spec in providers),
             *((spec.name, spec.section) for spec in tops),
             *((f"{top}.{name}", one) for top, _ in urls for name, one in further.items() if fields(one)),
         )
@@ -346,10 +345,7 @@ def _take_environment(
     tree: SettingsTree, environ: Mapping[str, str], raw: dict[KeyPath, RawValue], used: Collection[str]
 ) -> tuple[str, ...]:
     """Read the ``BLEEPSTORE_*`` variables. Returns warnings about unknown ones."""
-    # ``a.b_c`` and ``a_b.c`` have the same variable. The last one gets it, so that no setting that BleepStore
-    # adds takes the variable of a third party.
-    paths = {at: at for at in sorted(tree.leaves, key=tree.is_of_third_party)}
-    names = {PREFIX + "_".join(name).upper(): at for name, at in paths.items()}
+    names = {PREFIX + "_".join(at).upper(): at for at in tree.leaves}
     others = (TEST_PREFIX, *("_".join((*at, "")).upper() for at in tree.absent))
     read = {name: at for name, at in names.items() if at not in tree.unread}
     raw |= {value.place.at: value for value in variables(environ, read, tree.leaves)}

@@ -51,8 +51,7 @@ def _entries(shape: Any, at: str, sections: Mapping[str, type]) -> Iterator[Entr
     """The entries of the section ``at``: the fields of its dataclass, then the sections of plugins."""
     hints = typing.get_type_hints(shape)
     for item in settable(shape):
-        if f"{at}.{item.name}".lstrip(".") not in sections:  # an earlier plugin can have the name
-            yield item.name, hints[item.name], item
+        yield item.name, hints[item.name], item
     for path, section in sections.items():
         parent, _, name = path.rpartition(".")
         if parent == at:

@@ -54,9 +54,7 @@ def _without(shape: Any, names: tuple[str, ...]) -> type:
 
     doc = "Storage backend settings, other than those in the URL."
     members = {"__doc__": doc, "__reduce__": reduce}
-    section = make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
-    section.__module__ = shape.__module__  # it shows whether the backend is built in
-    return section
+    return make_dataclass(shape.__name__, kept, namespace=members, kw_only=True, slots=True, repr=False)
 
 
 def _rebuilt(shape: Any, names: tuple[str, ...], values: dict[str, Any]) -> Any:

@@ -12,7 +12,6 @@ from bleepstore.config.parsing.file import KeyPath, dotted
 from bleepstore.config.parsing.setting_values import Place, RawValue, convert, field_types, section_error
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.bundled_parts import section_hint
-from bleepstore.optional.own_packages import is_built_in
 from bleepstore.optional.parts import PARTS
 from bleepstore.settings import ConfigError, Settings, has_default, settable
 
@@ -58,17 +57,10 @@ class SettingsTree:
         """The paths of the sections of plugins."""
         return self._plugins.keys()
 
-    def is_of_third_party(self, setting: KeyPath) -> bool:
-        """Whether a setting is in the section of a plugin that is not a part of BleepStore."""
-        sections = (self._plugins.get(setting[:1]), self._plugins.get(setting[:2]))
-        return any(shape is not None and not is_built_in(shape.__module__) for shape in sections)
-
     def _walk(self, shape: type, at: KeyPath) -> None:
         self._shapes[at] = shape
         hints = field_types(shape)
         for item in settable(shape):
-            if (*at, item.name) in self._plugins:
-                continue  # an earlier plugin has this name, and the core keeps its defaults
             if is_dataclass(hints[item.name]):
                 self._walk(typing.cast(type, hints[item.name]), (*at, item.name))
             else:

@@ -328,12 +328,9 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
             start += part.size
         return None
 
+    @abstractmethod
     async def part_segments(self, segments: int, number: int) -> tuple[PartRecord, Sequence[Segment]] | None:
-        """A part of an unfinished upload and its bytes, from one state of the upload.
-
-        Without this method, GetPart of an unfinished upload is refused with 501.
-        """
-        raise NotImplementedError
+        """A part of an unfinished upload and its bytes, from one state of the upload."""
 
     async def parts_total(self, segments: int) -> tuple[int, int, int]:
         """The number of parts, their total size, and the time of the last one (0 without parts)."""

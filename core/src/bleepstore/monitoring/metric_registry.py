@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.metrics import SharedCounter
@@ -18,5 +18,3 @@ class MetricRegistry(NamedTuple):
 
     sources: Callable[[], Sequence[tuple[str, MetricSource]]]
     """Each has the name of its plugin. The built-in sources come first."""
-    third_parties: Mapping[str, tuple[int, int]]
-    """The ``requires_api`` of each plugin with sources that is not built in."""

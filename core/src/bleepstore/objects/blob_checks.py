@@ -38,14 +38,9 @@ def reading_part(number: int) -> Iterator[None]:
 
 
 async def check_parts(
-    metadata: MetadataEngine,
-    storage: StorageBackend,
-    upload: UploadRecord,
-    numbers: Sequence[int],
-    *,
-    whole: bool = False,
+    metadata: MetadataEngine, storage: StorageBackend, upload: UploadRecord, numbers: Sequence[int]
 ) -> None:
-    """Check that the blobs of parts exist. With ``whole``, also read all their bytes.
+    """Check that the blobs of parts exist.
 
     Raises PartLost, or another StorageFault if the storage cannot tell.
     """
@@ -55,9 +50,9 @@ async def check_parts(
             if number not in blobs:
                 # The part is empty, or was copied from several blobs.
                 segments = await _segments_of_part(metadata, upload, number)
-                await check_segments(metadata, storage, segments, whole=whole)
+                await check_segments(metadata, storage, segments)
             elif await metadata.inline_data(blobs[number].name) is None:
-                await _check_blob(storage, blobs[number], whole=whole)
+                await _check_blob(storage, blobs[number], whole=False)
 
     blobs: dict[int, Blob] = {}
     with suppress(NotImplementedError):  # an engine that supports no gateways
@@ -84,10 +79,7 @@ async def check_segments(
 
 
 async def _segments_of_part(metadata: MetadataEngine, upload: UploadRecord, number: int) -> Sequence[Segment]:
-    try:
-        stored = await metadata.part_segments(upload.segments, number)
-    except NotImplementedError:
-        return ()  # an engine from before API 2.7 must still complete uploads
+    stored = await metadata.part_segments(upload.segments, number)
     if stored is None:
         return ()  # the upload has ended, which the command will notice
     return stored[1]

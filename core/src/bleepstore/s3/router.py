@@ -131,11 +131,11 @@ _QueryItem = tuple[str, str | None]
 class OperationTable:
     """The compiled rows."""
 
-    _has_built_in_get_part = True
-    """False if a plugin that is older than the built-in GetPart has its own operation with this name."""
+    def __init__(self, rows: Iterable[Operation], replaced: Iterable[Operation] = ()) -> None:
+        """Index the rows. Raises :class:`RouteConflict` if two have the same name or the same requests.
 
-    def __init__(self, rows: Iterable[Operation]) -> None:
-        """Index the rows. Raises :class:`RouteConflict` if two have the same name or the same requests."""
+        ``replaced``: rows that plugins have replaced. Their sub-resources still match no other operation.
+        """
         rows = tuple(rows)
 
         # A row with a handler replaces a row of the same name without one, so that a plugin can implement an
@@ -161,6 +161,7 @@ class OperationTable:
         }
 
         # Replaced rows count here, because a plugin's row of the same name may match different requests.
+        rows = (*rows, *replaced)
         self.names = frozenset(item.partition("=")[0] for row in rows for item in row.query)
         """The query names of all rows."""
         self.subresources = frozenset(row.query[0] for row in rows if row.query and "=" not in row.query[0])
@@ -195,7 +196,7 @@ class OperationTable:
         # Links such as video.mp4?part=2 are older than GetPart, whose sub-resource ``part`` has no value.
         # They must keep working, so the parameter is ignored unless another operation has matched.
         if query.get("part") and "uploadId" not in query:
-            is_get_part = row is not None and row.name == "GetPart" and self._has_built_in_get_part
+            is_get_part = row is not None and row.name == "GetPart"
             if row is None or is_get_part:
                 without_part = {name: value for name, value in query.items() if name != "part"}
                 return self.find(method, scope, without_part, headers)

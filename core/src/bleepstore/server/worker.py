@@ -26,10 +26,10 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from bleepstore import __version__
 from bleepstore import settings as settings_module
-from bleepstore.app.plugins.built_in_names import is_built_in
 from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.interprocess.shared_memory import server_file
 from bleepstore.interprocess.system import start_module
+from bleepstore.optional.own_packages import is_built_in
 from bleepstore.server import logs
 from bleepstore.server.heap_trimmer import use_one_heap
 from bleepstore.server.rebalancer import POLL_INTERVAL, Rebalancer

@@ -26,7 +26,7 @@ from bleepstore.metadata.bucket_copies import stored_name
 from bleepstore.metadata.encryption import SSE_C
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.monitoring.problem_monitor import ProblemMonitor
-from bleepstore.objects.blob_checks import check_parts, check_segments, reading_part
+from bleepstore.objects.blob_checks import check_segments, reading_part
 from bleepstore.objects.body import BodyStream
 from bleepstore.objects.encryption.keyring import DamagedKey
 from bleepstore.objects.streams import segments_of
@@ -102,9 +102,7 @@ class KnownDamage:
                     with reading_part(number):
                         await self._read_part(upload, part, segments)
         except NotImplementedError:
-            # An engine from before API 2.7 still names the blobs. Most clouds do not return parts.
-            if not services.storage.capabilities.shared:
-                await check_parts(services.metadata, services.storage, upload, numbers, whole=True)
+            return  # most clouds do not return the parts of an unfinished upload
 
     async def _is_suspect(self, record: ObjectRecord) -> bool:
         if self._is_incomplete or await self._has_damaged_key(record.properties.attributes.encryption):

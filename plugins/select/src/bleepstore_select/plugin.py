@@ -27,8 +27,7 @@ class SelectPlugin:
     def bleepstore_operations(self, context: Context) -> Iterable[Operation]:
         from bleepstore.shares import Slots
 
-        section = context.settings.sections.get("select")  # an earlier plugin can have this name
-        settings = section if isinstance(section, SelectSettings) else SelectSettings()
+        settings: SelectSettings = context.settings.sections.get("select") or SelectSettings()
         slots = Slots(settings.queries, spare=1, user_spare=1)
 
         async def select_object_content(x: Exchange) -> Reply:

@@ -7,7 +7,7 @@ then, because the plugin could be an authorizer that denies access. Other comman
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, lru_cache
 from importlib.util import find_spec
@@ -18,30 +18,26 @@ from importlib_metadata import EntryPoint, distributions, entry_points
 
 from bleepstore import hookspecs
 from bleepstore._values import HashableValue
-from bleepstore.app.plugins.built_in_names import PACKAGES, added_in, is_built_in
-from bleepstore.app.plugins.hook_results import WrongContribution, one_line
+from bleepstore.app.plugins.hook_results import WrongContribution, one_line, remedy
 from bleepstore.app.plugins.name_claims import Claims
 from bleepstore.app.plugins.plugin_manager import Manager
 from bleepstore.config.parsing.setting_values import nearest
 from bleepstore.optional import parts
 from bleepstore.optional.bundled_parts import BUNDLED_PARTS
-from bleepstore.optional.own_packages import BUNDLED, WITHOUT_DISTRIBUTION
+from bleepstore.optional.own_packages import BUNDLED, PACKAGES, WITHOUT_DISTRIBUTION, is_built_in
 from bleepstore.plugin import API_VERSION, OLDEST_API_VERSION, PROJECT, CommandSpec, hookimpl
 from bleepstore.terminal import CommandFailed
 
 CORE = parts.CORE_PACKAGE
 FEATURES = parts.FEATURES_PACKAGE
 OF_THE_CORE = (CORE, FEATURES, "bleepstore-transfer")
-"""These distributions were one in release 0.4. Their plugins come first, and ``bleepstore-core:NAME`` means
-any of them."""
-BACKUP_MODULE = "bleepstore_backup.plugin"
-OLD_NAMES = {
-    "admin": ("admin", "endpoints"),
-    "local": ("local", "backup"),
-    "notify": ("notifications",),
-    "upkeep": ("upkeep", "cleanup", "access_log", "analytics", "inventory", "lifecycle"),
+"""The plugins of these distributions come first."""
+ALSO_DISABLED = {
+    "admin": ("endpoints",),
+    "local": ("backup",),
+    "upkeep": ("cleanup", "access_log", "analytics", "inventory", "lifecycle"),
 }
-"""Names in ``plugins.disabled`` of earlier releases, and the plugins that do their work now."""
+"""Built-in plugins, and the built-in plugins that are disabled with them."""
 
 
 class DiscoveryError(CommandFailed):
@@ -124,54 +120,57 @@ def discover(
     """
     points = sorted(installed_plugins() if found is None else found, key=_order)
     names = [point.name for point in points]
-    full_names = [f"{_distribution(point)}:{point.name}" for point in points]
-    aliases = [
-        _names_of(point, full_name, names) for point, full_name in zip(points, full_names, strict=True)
-    ]
     present = {point.name for point in points if is_built_in(point.module)}
-    missing = {
-        name: {name, *_aliases(name, part.package)}
-        for name, part in parts.PARTS.items()
-        if name not in present
-    }
     removed = [part for part in BUNDLED_PARTS if part.name not in present]
-    for part in removed:
-        missing[part.name] = {part.name, *_aliases(part.name, CORE)}
-    unknown = sorted(set(disabled).difference(*aliases, *missing.values()))
-    if unknown:
-        hint = nearest(unknown[0], names) or f"; the plugins are {', '.join(names)}"
-        raise DiscoveryError(f"{source}: no plugin is named {unknown[0]!r}{hint}")
+    missing = {name: part.package for name, part in parts.PARTS.items() if name not in present}
+    missing |= {part.name: CORE for part in removed}
+    _check_disabled(disabled, points, missing, source)
+
+    built_in = {point.name: _distribution(point) for point in points if is_built_in(point.module)} | missing
+    named = {name for name, distribution in built_in.items() if _is_named(name, distribution, disabled)}
+    disabled_built_ins = named.union(*(ALSO_DISABLED.get(name, ()) for name in named))
     registry = _Registry(lenient)
-    for point, full_name, own_names in zip(points, full_names, aliases, strict=True):
-        shared = names.count(point.name) > 1 and not is_built_in(point.module)
-        registry.add(point, full_name if shared else point.name, enabled=own_names.isdisjoint(disabled))
+    for point in points:
+        if is_built_in(point.module):
+            registry.add(point, point.name, enabled=point.name not in disabled_built_ins)
+        else:
+            name = _full_name(point) if names.count(point.name) > 1 else point.name
+            registry.add(point, name, enabled=not _is_named(point.name, _distribution(point), disabled))
     registry.check_claims()
     registry.manager.removed_parts.extend(removed)
     features = {part.name for part in parts.FEATURES} - present
     registry.manager.missing_features |= features
     # Without a warning, the operator would rely on the backups that the configuration asks for.
     absent = features | ({"backup"} - present)
-    unmet = frozenset(name for name in absent if missing[name].isdisjoint(disabled))
+    unmet = frozenset(absent - disabled_built_ins)
     return Plugins(registry.manager, tuple(registry.inventory.values()), unmet)
 
 
-def _names_of(point: EntryPoint, full_name: str, installed: Sequence[str]) -> set[str]:
-    """The names in ``plugins.disabled`` that disable a plugin."""
-    has_old_names = is_core(point) or point.module == BACKUP_MODULE
-    if not has_old_names:
-        return {point.name, full_name}
-    names = _aliases(point.name, _distribution(point))
-    # A configuration from before the feature had its name means the plugin of the third party.
-    is_taken = installed.count(point.name) > 1 and added_in("plugin", point.name) > (2, 4)
-    return names if is_taken else {*names, point.name}
+def _check_disabled(
+    disabled: Collection[str], points: Sequence[EntryPoint], missing: Mapping[str, str], source: str
+) -> None:
+    """Check that each name means one plugin. ``missing``: the distributions of absent built-in plugins."""
+    known = {*missing, *(f"{distribution}:{name}" for name, distribution in missing.items())}
+    known |= {_full_name(point) for point in points}
+    for name in sorted(set(disabled) - known.difference(point.name for point in points)):
+        matches = [_full_name(point) for point in points if point.name == name]
+        if len(matches) > 1:
+            raise DiscoveryError(
+                f"{source}: several plugins are named {name!r}: write {' or '.join(matches)}"
+            )
+        if not matches:
+            names = [point.name for point in points]
+            candidates = sorted(known) if ":" in name else names
+            hint = nearest(name, candidates) or f"; the plugins are {', '.join(names)}"
+            raise DiscoveryError(f"{source}: no plugin is named {name!r}{hint}")
 
 
-def _aliases(name: str, distribution: str) -> set[str]:
-    """The further names of a plugin of BleepStore, whether it is installed or not."""
-    old_names = [old for old, new in OLD_NAMES.items() if name in new]
-    old_distribution = CORE if distribution in OF_THE_CORE else distribution
-    full_names = [f"{old_distribution}:{one}" for one in (name, *old_names)]
-    return {f"{distribution}:{name}", *old_names, *full_names}
+def _is_named(name: str, distribution: str, disabled: Collection[str]) -> bool:
+    return name in disabled or f"{distribution}:{name}" in disabled
+
+
+def _full_name(point: EntryPoint) -> str:
+    return f"{_distribution(point)}:{point.name}"
 
 
 def is_core(point: EntryPoint) -> bool:
@@ -230,7 +229,7 @@ class _Registry:
         A disabled feature is replaced by a plugin with which its configurations can be read and deleted.
         If it cannot be imported, it counts as not installed.
         """
-        distribution = _distribution(point)
+        self.manager.distributions[name] = distribution = _distribution(point)
         self.inventory[name] = plugin = Installed(
             name=point.name, distribution=distribution, module=point.module, active=enabled, point=point
         )
@@ -255,25 +254,18 @@ class _Registry:
             self.manager.core.add(name)
         if is_built_in(point.module):
             self.manager.built_ins.add(name)
-        elif name != point.name:
-            self.manager.notices.append(
-                f"plugin {point.name} of {distribution} has the same name as another plugin; in "
-                f"plugins.disabled, {name} refers only to this one"
-            )
 
     def check_claims(self) -> None:
-        """Refuse plugins that return a wrong value, or a name that they cannot have."""
-        titles = {
-            name: f"plugin {plugin.name} of {plugin.distribution}"
-            for name, plugin in self.inventory.items()
-            if self.manager.has_plugin(name)
-        }
-        claims = Claims(self.manager, titles)
-        for name in sorted(titles, key=lambda name: name not in self.manager.built_ins):
+        """Refuse plugins that return a wrong value, or a name that is taken."""
+        manager = self.manager
+        active = {name: plugin.name for name, plugin in self.inventory.items() if plugin.active}
+        claims = Claims(manager, active)
+        registered = [name for name in self.inventory if manager.has_plugin(name)]
+        for name in sorted(registered, key=lambda name: name not in manager.built_ins):
             try:
                 claims.add(name)
             except WrongContribution as error:
-                self._refuse(name, DiscoveryError(f"{titles[name]}: {error}"))
+                self._refuse(name, DiscoveryError(f"{manager.title(name)}: {error}"))
 
     def _refuse(self, name: str, error: DiscoveryError) -> None:
         """Leave a plugin out and record why. Unless ``lenient``, raise the error with its remedy."""
@@ -282,11 +274,6 @@ class _Registry:
         if self.manager.has_plugin(name):
             self.manager.unregister(name=name)
         self.inventory[name] = replace(self.inventory[name], active=False, registers=(), problem=str(error))
-
-
-def remedy(plugin: str) -> str:
-    """The end of a message: how to start the server without a plugin."""
-    return f"to start the server without it, set plugins.disabled: [{plugin}]"
 
 
 def _register(manager: pluggy.PluginManager, point: EntryPoint, name: str) -> tuple[str, ...]:

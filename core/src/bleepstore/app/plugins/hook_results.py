@@ -6,6 +6,7 @@ would not name the plugin.
 
 from __future__ import annotations
 
+import contextlib
 import traceback
 from collections.abc import Callable, Iterator
 from inspect import iscoroutine
@@ -15,10 +16,29 @@ from typing import Any
 import pluggy
 
 from bleepstore.optional.own_packages import BUNDLED
+from bleepstore.terminal import CommandFailed
 
 
 class WrongContribution(Exception):
     """A hook failed or returned a wrong value. The message is one line without the name of the plugin."""
+
+
+class StartFailed(CommandFailed):
+    """The server cannot start, or the store cannot be opened."""
+
+
+def remedy(plugin: str) -> str:
+    """The end of a message: how to start the server without a plugin."""
+    return f"to start the server without it, set plugins.disabled: [{plugin}]"
+
+
+@contextlib.contextmanager
+def blamed_on(plugin: str) -> Iterator[None]:
+    """Turn :class:`WrongContribution` into :class:`StartFailed` with the name of the plugin."""
+    try:
+        yield
+    except WrongContribution as error:
+        raise StartFailed(f"plugin {plugin}: {error}; {remedy(plugin)}") from error
 
 
 def contributions(

@@ -2,48 +2,38 @@
 
 from __future__ import annotations
 
-import contextlib
 import logging
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 import pluggy
 
 from bleepstore.admin.call_registry import CallRegistry
-from bleepstore.app.plugins.discovery import remedy
-from bleepstore.app.plugins.earlier_plugins import (
-    choose_operations,
-    order_routes,
-)
-from bleepstore.app.plugins.hook_results import WrongContribution, call, contributions
-from bleepstore.app.plugins.plugin_manager import Manager, Replacement, implementations
+from bleepstore.app.plugins.hook_results import StartFailed as StartFailed
+from bleepstore.app.plugins.hook_results import WrongContribution, blamed_on, call, contributions
+from bleepstore.app.plugins.plugin_manager import Manager, implementations
 from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.events import EventSink
 from bleepstore.exchange import Operation, Services
 from bleepstore.monitoring.metric_registry import MetricRegistry
 from bleepstore.monitoring.replaced_code import refuse_if_replaced
 from bleepstore.optional.parts import FEATURES
-from bleepstore.plugin import PROJECT, Context, ListingSpec, ProblemCheck
+from bleepstore.plugin import PROJECT, ApiSpec, Context, ListingSpec, ProblemCheck
 from bleepstore.s3.registry import Registry, ThirdParties
 from bleepstore.s3.router import OperationTable
 from bleepstore.storage import ReadOnly
-from bleepstore.terminal import CommandFailed
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from starlette.routing import BaseRoute
 
-    from bleepstore.app.plugins.admin_call_names import ChosenCalls
+    from bleepstore.admin_calls import CallSpec
     from bleepstore.app.trial import Trial
     from bleepstore.settings import Settings
 
 log = logging.getLogger("bleepstore")
-
-
-class StartFailed(CommandFailed):
-    """The server cannot start, or the store cannot be opened."""
 
 
 class Hooks:
@@ -52,8 +42,6 @@ class Hooks:
     def __init__(self, manager: Manager) -> None:
         self._manager = manager
         self.disabled_features = frozenset(manager.disabled_features | manager.missing_features)
-        self.call_notices: Sequence[str] = ()
-        """Lines about the admin calls that plugins share. They are set at the first use of the calls."""
         self._added_operations: set[str] = set()
         self._listings = cache(lambda: self.by_plugin("listings", ListingSpec, lenient=True))
         self.trial: Trial | None = None
@@ -80,7 +68,7 @@ class Hooks:
         for implementation in self._implementations(hook):
             name = implementation.plugin_name
             try:
-                with _named(name):
+                with blamed_on(name):
                     objects += [(name, one) for one in contributions(implementation, kind, **arguments)]
             except StartFailed as error:
                 if not lenient:
@@ -101,34 +89,44 @@ class Hooks:
         """The objects in a result of :meth:`by_plugin` that are not BleepStore's own."""
         return [one for plugin, one in objects if plugin not in self._manager.built_ins]
 
-    def operation_table(self, context: Context) -> tuple[OperationTable, Sequence[Replacement]]:
-        """The rows of all plugins, and the built-in ones that they replace. Also raises RouteConflict."""
+    def operation_table(self, context: Context) -> OperationTable:
+        """The rows of all plugins."""
         rows = self.by_plugin("operations", Operation, context=context)
+        if not (self._third_parties("operations") or self._third_parties("listings")):
+            return OperationTable(row for _, row in rows)
+        from bleepstore.app.plugins import server_names
+
+        table = server_names.operation_table(self._manager, rows)
+        server_names.check_listings(self._manager, self._listings(), rows)
         self._added_operations.update(row.name for row in self.of_third_parties(rows))
-        chosen, replacements = choose_operations(self._manager, rows)
-        if not (self._added_operations or self._third_parties("listings")):
-            return OperationTable(chosen), replacements
-        from bleepstore.app.plugins.earlier_requests import TableWithPlugins
+        return table
 
-        kept = set(map(id, chosen))  # a row of a plugin can be equal to the one that it replaces
-        rows = [(plugin, row) for plugin, row in rows if id(row) in kept]
-        return TableWithPlugins(self._manager, rows, self._listings), replacements
+    def checked_routes(
+        self, routes: Sequence[tuple[str, BaseRoute]], apis: Sequence[tuple[str, ApiSpec]]
+    ) -> Sequence[BaseRoute]:
+        """The routes, after a check that no route or signed API hides another plugin's."""
+        if not self.has_foreign_paths():
+            return [route for _, route in routes]
+        from bleepstore.app.plugins import server_names
 
-    def routes(self, context: Context, services: Services) -> Sequence[BaseRoute]:
-        """The routes of all plugins. The first one that matches a request answers it."""
-        from starlette.routing import BaseRoute
+        return server_names.routes(self._manager, routes, apis)
 
-        routes = self.by_plugin("routes", BaseRoute, context=context, services=services)
-        return order_routes(self._manager, routes)
+    def has_foreign_paths(self) -> bool:
+        """Whether a plugin that is not a part of BleepStore adds routes or signed APIs."""
+        return bool(self._third_parties("routes") or self._third_parties("signed_apis"))
 
     def sinks(self, context: Context) -> Sequence[EventSink]:
-        """The event sinks of all plugins."""
+        """The event sinks of all plugins. Two with one name would share a cursor, and both miss events."""
         sinks = self.by_plugin("event_sinks", EventSink, context=context)
-        names = [sink.name for _, sink in sinks]
-        if shared := next((name for name in names if names.count(name) > 1), None):
-            # They would share a cursor, and each would miss the events that the other received.
-            raise StartFailed(f"two event sinks are named {shared!r}")
+        self.check_named("event sink", sinks)
         return [sink for _, sink in sinks]
+
+    def check_named(self, kind: str, objects: Sequence[tuple[str, Any]], of_core: Sequence[str] = ()) -> None:
+        """Check that no third party has a ``name`` that is taken, in a result of :meth:`by_plugin`."""
+        if self.of_third_parties(objects):
+            from bleepstore.app.plugins import server_names
+
+            server_names.check_named(self._manager, kind, objects, of_core)
 
     def _third_parties(self, hook: str) -> set[str]:
         return {one.plugin_name for one in self._implementations(hook)} - self._manager.built_ins
@@ -150,7 +148,7 @@ class Hooks:
         if self.trial is not None and services.metadata.is_writer:
             self.trial.announce()
         for implementation in self._implementations("start"):
-            with _named(implementation.plugin_name):
+            with blamed_on(implementation.plugin_name):
                 try:
                     call(implementation, services=services)
                 except WrongContribution as error:
@@ -162,7 +160,7 @@ class Hooks:
     def stop(self, services: Services) -> None:
         for implementation in reversed(self._implementations("stop")):
             try:
-                with _named(implementation.plugin_name):
+                with blamed_on(implementation.plugin_name):
                     call(implementation, services=services)
             except StartFailed:
                 log.exception("a plugin failed to stop")
@@ -177,20 +175,13 @@ class Hooks:
             return [row for hook in hooks for row in contributions(hook, Operation, context=context)]
 
         listings = cache(lambda: [spec for _, spec in self._listings()])
-        chosen = cache(lambda: self._admin_calls(context))
-        may_share = self.has_foreign_admin_calls()
         have_wrappers = bool(self._third_parties("exchange_wrappers"))
         third_parties = ThirdParties(self._added_operations, have_wrappers)
         return (
             Registry(cache(built_in_operations), listings, third_parties),
-            CallRegistry(
-                lambda: chosen().calls,
-                lambda: chosen().shared_actions if may_share else frozenset(),
-                may_share,
-            ),
+            CallRegistry(cache(lambda: self._admin_calls(context))),
             MetricRegistry(
-                cache(lambda: self._built_in_first(self.by_plugin("metrics", callable, context=context))),
-                {name: self._manager.written_for(name) for name in self._third_parties("metrics")},
+                cache(lambda: self._built_in_first(self.by_plugin("metrics", callable, context=context)))
             ),
         )
 
@@ -202,18 +193,16 @@ class Hooks:
         plugin = self._manager.get_plugin("iam")
         return getattr(plugin, "api", None)  # the stand-in for a disabled plugin has none
 
-    def _admin_calls(self, context: Context) -> ChosenCalls:
+    def _admin_calls(self, context: Context) -> Sequence[CallSpec]:
         refuse_if_replaced()  # the calls of another release must not change the store
         from bleepstore.admin_calls import CallSpec
-        from bleepstore.app.plugins.admin_call_names import WrongCall, choose_calls
 
-        try:
-            chosen = choose_calls(self._manager, self.by_plugin("admin_calls", CallSpec, context=context))
-        except WrongCall as error:
-            with _named(error.plugin):
-                raise
-        self.call_notices = chosen.notices
-        return chosen
+        calls = self.by_plugin("admin_calls", CallSpec, context=context)
+        if not self.has_foreign_admin_calls():
+            return [spec for _, spec in calls]
+        from bleepstore.app.plugins import server_names
+
+        return server_names.admin_calls(self._manager, calls)
 
     def _built_in_first(self, objects: Sequence[tuple[str, Any]]) -> Sequence[tuple[str, Any]]:
         return sorted(objects, key=lambda one: one[0] not in self._manager.built_ins)
@@ -226,12 +215,3 @@ class Hooks:
         return [
             one for one in every if trial.calls(hook, one.plugin_name, is_built_in=one.plugin_name in own)
         ]
-
-
-@contextlib.contextmanager
-def _named(plugin: str) -> Iterator[None]:
-    """Turn errors in a hook into :class:`StartFailed` with the name of the plugin."""
-    try:
-        yield
-    except WrongContribution as error:
-        raise StartFailed(f"plugin {plugin}: {error}; {remedy(plugin)}") from error

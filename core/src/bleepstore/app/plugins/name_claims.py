@@ -1,111 +1,161 @@
-"""Decides which plugin gets the name of a command, a section, an engine or a kind of target."""
+"""The names that plugins have in the configuration and the command line. Discovery checks them."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import is_dataclass
+from typing import Any, NamedTuple
 
 import pluggy
 
-from bleepstore.app.plugins.built_in_names import action_kind
 from bleepstore.app.plugins.hook_results import WrongContribution, contributions
-from bleepstore.app.plugins.plugin_manager import Manager, Replacement, hide, implementations
-from bleepstore.config.parsing.setting_values import what_cannot_be_set
+from bleepstore.app.plugins.name_owners import CORE, Name, Owners
+from bleepstore.app.plugins.plugin_manager import Manager, hide, implementations
+from bleepstore.config.parsing.setting_values import field_types, what_cannot_be_set
 from bleepstore.notifications import TargetSpec
 from bleepstore.plugin import PROJECT, CommandSpec, KeyProviderSpec, MetadataSpec, SectionSpec, StorageSpec
 from bleepstore.settings import EncryptionSettings, MetadataSettings, Settings, StorageSettings, settable
 
-CLAIMS = {
-    "storage_backends": ("storage backend", StorageSpec, StorageSettings),
-    "metadata_engines": ("metadata engine", MetadataSpec, MetadataSettings),
-    "key_providers": ("key provider", KeyProviderSpec, EncryptionSettings),
-    "sections": ("configuration section", SectionSpec, Settings),
-    "commands": ("command", CommandSpec, None),
-    "notification_targets": ("kind of notification target", TargetSpec, None),
-}
-"""Hooks that return named specs: their kind, their class, and the section whose keys are taken."""
+PLUGIN_NAME = "entry point"
+SECTION = "configuration section"
 
-_Name = tuple[str, str]
-"""Kind and name."""
+
+class _Kind(NamedTuple):
+    """The specs of one hook."""
+
+    name: str
+    spec_type: type
+    core_section: type | None = None
+    """Their sections are inside this one, next to its settings."""
+    prefix: str = ""
+    """The path of ``core_section``."""
+
+
+_KINDS = {
+    "storage_backends": _Kind("storage backend", StorageSpec, StorageSettings, "storage."),
+    "metadata_engines": _Kind("metadata engine", MetadataSpec, MetadataSettings, "metadata."),
+    "key_providers": _Kind("key provider", KeyProviderSpec, EncryptionSettings, "encryption."),
+    "sections": _Kind(SECTION, SectionSpec, Settings),
+    "commands": _Kind("command", CommandSpec),
+    "notification_targets": _Kind("target type", TargetSpec),
+}
+
+
+class _Offer(NamedTuple):
+    """A spec, and the hook that returned it."""
+
+    hook: pluggy.HookImpl
+    kind: _Kind
+    spec: Any
 
 
 class Claims:
-    """The owner of each name. Add the built-in plugins first."""
+    """Checks the specs of each plugin. Add the built-in plugins first."""
 
-    def __init__(self, manager: Manager, titles: Mapping[str, str]) -> None:
-        """Begin with the names of the core. ``titles`` says how messages name each plugin."""
+    def __init__(self, manager: Manager, active: Mapping[str, str]) -> None:
+        """``active`` has the names of the entry points of enabled plugins, by their names in the manager."""
         self._manager = manager
-        self._titles = titles
-        self._owners: dict[_Name, pluggy.HookImpl | None] = {
-            (kind, key.name): None for kind, _, core in CLAIMS.values() if core for key in settable(core)
-        }
-        """``None`` is the core."""
+        self._active = active
+        self._built_in: list[_Offer] = []
+        self._owners: Owners | None = None
+        """It is created for the first third-party plugin. Most servers have none."""
 
     def add(self, plugin: str) -> None:
         """Give a plugin its names. Raises WrongContribution, and then changes nothing."""
-        manager = self._manager
-        owners = dict(self._owners)
-        hidden: list[tuple[pluggy.HookImpl, str]] = []
-        replacements = []
-        notices = []
-        for implementation, kind, spec in self._specs(plugin):
-            if kind == "command" and not (spec.module or spec.actions):
-                raise WrongContribution(f"the command {spec.name} must have a module or actions")
-            if getattr(spec, "parent", ""):
-                # Otherwise the first action with a name is used, and built-in plugins come first.
-                if self._replaces_action(plugin, spec, owners):
-                    replacements.append(Replacement(plugin, action_kind(spec.parent), spec.name))
-                continue
-            if (kind, spec.name) in owners:
-                owner = owners[kind, spec.name]
-                built_in = owner is None or owner.plugin_name in manager.built_ins
-                if owner is not None and owner.plugin_name in manager.disabled_features and kind != "command":
-                    hidden.append((owner, spec.name))  # a disabled feature keeps only its commands
-                elif built_in and manager.predates(plugin, kind, spec.name):
-                    replacements.append(Replacement(plugin, kind, spec.name))
-                    hidden += [] if owner is None else [(owner, spec.name)]
-                else:
-                    title = "the core" if owner is None else self._titles[owner.plugin_name]
-                    clash = f"the name of the {kind} {spec.name} is already used by {title}"
-                    if kind != "command":
-                        raise WrongContribution(clash)
-                    notices.append(f"{self._titles[plugin]}: {clash}; its command is not available")
-                    hidden.append((implementation, spec.name))
-                    continue
-            owners[kind, spec.name] = implementation
-            _check_section(kind, spec)
-        self._owners = owners
-        manager.replacements += replacements
-        manager.notices += notices
-        for implementation, name in hidden:
-            hide(implementation, name)
+        offers = list(self._offers(plugin))
+        for offer in offers:
+            _check_spec(offer.kind, offer.spec)
+        if plugin in self._manager.built_ins:
+            self._built_in += offers
+            return
 
-    def _replaces_action(
-        self, plugin: str, action: CommandSpec, owners: Mapping[_Name, pluggy.HookImpl | None]
-    ) -> bool:
-        """Whether a built-in command got an action with this name after the plugin was written."""
-        owner = owners.get(("command", action.parent))
-        if owner is None or owner.plugin_name not in self._manager.built_ins:
-            return False
-        return self._manager.predates(plugin, action_kind(action.parent), action.name)
+        self._owners = self._owners or self._built_in_owners()
+        names = [Name(PLUGIN_NAME, self._active[plugin])]
+        names += [name for offer in offers for name in _names(offer)]
+        self._owners.claim(self._manager.title(plugin), names)
+        claimed = {(offer.kind, offer.spec.name) for offer in offers}
+        for offer in self._built_in:
+            if self._gives_way(offer) and (offer.kind, offer.spec.name) in claimed:
+                hide(offer.hook, offer.spec.name)
 
-    def _specs(self, plugin: str) -> Iterator[tuple[pluggy.HookImpl, str, Any]]:
-        for hook, (kind, spec_type, _) in CLAIMS.items():
+    def _offers(self, plugin: str) -> Iterator[_Offer]:
+        for hook, kind in _KINDS.items():
             for implementation in implementations(self._manager, f"{PROJECT}_{hook}"):
                 if implementation.plugin_name == plugin:
-                    yield from (
-                        (implementation, kind, one) for one in contributions(implementation, spec_type)
-                    )
+                    for spec in contributions(implementation, kind.spec_type):
+                        yield _Offer(implementation, kind, spec)
+
+    def _built_in_owners(self) -> Owners:
+        owners = Owners()
+        for plugin in self._manager.built_ins & self._active.keys():
+            owners.add(self._manager.title(plugin), [Name(PLUGIN_NAME, plugin)])
+        for offer in self._built_in:
+            if not self._gives_way(offer):
+                owners.add(self._manager.title(offer.hook.plugin_name), _names(offer))
+        for kind in _KINDS.values():
+            if kind.core_section is not None:
+                owners.add(CORE, (Name(kind.name, key.name) for key in settable(kind.core_section)))
+        owners.add(CORE, _variables(Settings, ""))
+        owners.add(CORE, [Name(SECTION, "backup")])  # the core reads it, even without the plugin ``backup``
+        return owners
+
+    def _gives_way(self, offer: _Offer) -> bool:
+        """A disabled feature keeps only its commands, because they can call another server."""
+        is_disabled = offer.hook.plugin_name in self._manager.disabled_features
+        return is_disabled and not isinstance(offer.spec, CommandSpec)
 
 
-def _check_section(kind: str, spec: Any) -> None:
-    """Check that a file and environment variables can set all settings of a section."""
-    if getattr(spec, "section", None) is None:
+def _names(offer: _Offer) -> Iterator[Name]:
+    _, kind, spec = offer
+    if isinstance(spec, CommandSpec):
+        yield from _commands([spec], spec.parent)
         return
+    yield Name(kind.name, spec.name)
+    if isinstance(spec, StorageSpec) and spec.url is not None:
+        yield Name("URL scheme", spec.url.scheme)
+    if kind.core_section is not None and spec.section is not None:
+        yield from _variables(spec.section, f"{kind.prefix}{spec.name}.")
+
+
+def _commands(specs: Iterable[CommandSpec], parent: str) -> Iterator[Name]:
+    for spec in specs:
+        words = f"{parent} {spec.name}".lstrip()
+        yield Name("command", words)
+        yield from _commands(spec.actions, words)
+
+
+def _variables(section: type, prefix: str) -> Iterator[Name]:
+    """Two settings can have the same variable, as ``backup.key_file`` and ``backup_key.file`` would."""
+    types = field_types(section)
+    for key in settable(section):
+        path = prefix + key.name
+        key_type: Any = types[key.name]
+        if isinstance(key_type, type) and is_dataclass(key_type):
+            yield from _variables(key_type, f"{path}.")
+        else:
+            yield Name("environment variable", f"{PROJECT}_{path}".replace(".", "_").upper())
+
+
+def _check_spec(kind: _Kind, spec: Any) -> None:
+    if isinstance(spec, CommandSpec):
+        _check_commands([spec])
+    elif spec.section is not None:
+        _check_section(kind, spec)
+
+
+def _check_commands(specs: Sequence[CommandSpec]) -> None:
+    for spec in specs:
+        if not (spec.module or spec.actions):
+            raise WrongContribution(f"the command {spec.name} must have a module or actions")
+        _check_commands(spec.actions)
+
+
+def _check_section(kind: _Kind, spec: Any) -> None:
+    """Check that a file and environment variables can set all settings of a section."""
     if not re.fullmatch(r"[a-z][a-z0-9_]*", spec.name):
         wrong: str | None = "a section name must begin with a letter and contain only a-z, 0-9 and _"
     else:
         wrong = what_cannot_be_set(spec.section)
     if wrong:
-        raise WrongContribution(f"the {kind} {spec.name}: {wrong}")
+        raise WrongContribution(f"the {kind.name} {spec.name}: {wrong}")

@@ -1,33 +1,17 @@
-"""The plugin manager, which also knows the built-in names that plugins for earlier versions have replaced."""
+"""The plugin manager, which also knows which plugins are built in, disabled or missing."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import wraps
-from typing import Any, NamedTuple
+from typing import Any
 
 import pluggy
 
 from bleepstore import hookspecs
-from bleepstore.app.plugins.built_in_names import Version, action_kind, added_in, is_built_in
 from bleepstore.optional.bundled_parts import RemovedParts
-from bleepstore.plugin import API_VERSION, PROJECT
-
-
-class Replacement(NamedTuple):
-    """A name of a plugin that BleepStore took later."""
-
-    plugin: str
-    kind: str
-    name: str
-
-    def __str__(self) -> str:
-        major, minor = added_in(self.kind, self.name)
-        kind = self.kind.replace(action_kind(""), "command ")  # as in "command backups get"
-        return (
-            f"plugin {self.plugin} replaces the built-in {kind} {self.name}, because it was written "
-            f"before version {major}.{minor} of the plugin API"
-        )
+from bleepstore.optional.own_packages import is_built_in
+from bleepstore.plugin import PROJECT
 
 
 class Manager(pluggy.PluginManager):
@@ -45,25 +29,21 @@ class Manager(pluggy.PluginManager):
         self.missing_features: set[str] = set()
         """The names of the features that are not installed."""
         self.removed_parts = RemovedParts()
-        self.replacements: list[Replacement] = []
-        """All except those of operations, which each server finds when it starts."""
-        self.notices: list[str] = []
-        """One line for each name of a plugin or a command that two plugins have."""
+        self.distributions: dict[str, str] = {}
+        """The distribution of each plugin that discovery has found."""
+
+    def title(self, plugin: str) -> str:
+        """How messages name a plugin."""
+        distribution = self.distributions.get(plugin)
+        if distribution is None:
+            return f"plugin {plugin}"
+        return f"plugin {plugin.removeprefix(f'{distribution}:')} of {distribution}"
 
     def parse_hookimpl_opts(self, plugin: object, name: str) -> pluggy.HookimplOpts | None:
         """Inspecting an attribute is slow, and built-in plugins name each method after its hook."""
         if not name.startswith(f"{PROJECT}_") and is_built_in(type(plugin).__module__):
             return None
         return super().parse_hookimpl_opts(plugin, name)
-
-    def written_for(self, plugin: str) -> Version:
-        """The ``requires_api`` of a plugin."""
-        version: Version = getattr(self.get_plugin(plugin), "requires_api", API_VERSION)
-        return version
-
-    def predates(self, plugin: str, kind: str, name: str) -> bool:
-        """Whether a plugin of a third party was written before BleepStore took a name."""
-        return plugin not in self.built_ins and self.written_for(plugin) < added_in(kind, name)
 
 
 def implementations(manager: pluggy.PluginManager, hook: str) -> Sequence[pluggy.HookImpl]:
@@ -78,6 +58,6 @@ def hide(implementation: pluggy.HookImpl, name: str) -> None:
 
     @wraps(function)
     def others() -> list[Any]:
-        return [spec for spec in function() if spec.name != name or getattr(spec, "parent", "")]
+        return [spec for spec in function() if spec.name != name]
 
     implementation.function = others  # type: ignore[misc]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, cast
 
@@ -13,18 +13,22 @@ from bleepstore.exchange import AsgiApplication, Services
 from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.reply_writer import Message, Send
 from bleepstore.monitoring.replaced_code import UPGRADED, is_replaced
-from bleepstore.plugin import Context
+from bleepstore.plugin import ApiSpec, Context
 
 
-def plugin_routes(hooks: Hooks, context: Context, services: Services) -> AsgiApplication:
+def plugin_routes(
+    hooks: Hooks, context: Context, services: Services, apis: Sequence[tuple[str, ApiSpec]]
+) -> AsgiApplication:
     """The application, which is built at its first request, because Starlette takes almost 3 MB.
 
     Health checks and admin calls do not need it. If a plugin of a third party contributes to it, it gets all
     requests, and it is built now, so that mistakes stop the start.
     """
-    build = cache(partial(_starlette, hooks, context, services))
+    build = cache(partial(_starlette, hooks, context, services, apis))
     if hooks.has_third_party("routes", "asgi_wrappers"):
         return _explaining_upgrade(build())
+    if hooks.has_foreign_paths():
+        build()  # a signed API must not hide a route
     endpoints = services.shared.get(Endpoints)
 
     async def application(scope: Message, receive: Receive, send: Send) -> None:
@@ -68,16 +72,19 @@ def _explaining_upgrade(application: AsgiApplication) -> AsgiApplication:
     return explaining
 
 
-def _starlette(hooks: Hooks, context: Context, services: Services) -> AsgiApplication:
+def _starlette(
+    hooks: Hooks, context: Context, services: Services, apis: Sequence[tuple[str, ApiSpec]]
+) -> AsgiApplication:
     from starlette.applications import Starlette
+    from starlette.routing import BaseRoute
 
-    routes = hooks.routes(context, services)
-    for route in routes:
+    routes = hooks.by_plugin("routes", BaseRoute, context=context, services=services)
+    for _, route in routes:
         if not getattr(route, "path", "").startswith(SERVER_PATHS):
             raise StartFailed(
                 f"the route {route} is not under {SERVER_PATHS[0]}, so no request could reach it"
             )
-    application: Any = Starlette(routes=routes)
+    application: Any = Starlette(routes=hooks.checked_routes(routes, apis))
     for wrapper in reversed(hooks.all("asgi_wrappers", callable, context=context)):
         application = cast(Callable[[Any], Any], wrapper)(application)
     return cast(AsgiApplication, application)

@@ -96,15 +96,13 @@ async def _reply(x: Exchange, upload: UploadRecord, number: int) -> Reply:
     try:
         return Reply(status, headers, await open_span(*span), span.length)
     except NotImplementedError:
-        raise _not_before_completion("storage backend") from None
+        message = "The storage backend of this server cannot read a part before its upload is completed."
+        raise S3Error("NotImplemented", message) from None
 
 
 async def _unfinished_part(x: Exchange, upload: UploadRecord, number: int) -> tuple[PartRecord, _Open]:
     metadata = x.services.metadata
-    try:
-        stored = await metadata.part_segments(upload.segments, number)
-    except NotImplementedError:
-        raise _not_before_completion("metadata engine") from None
+    stored = await metadata.part_segments(upload.segments, number)
     # A completion changes the numbers of the parts, and the permissions that a reader needs.
     _, current = await metadata.upload(x.loaded_bucket.name, upload.key, upload.id)
     if current is None or current.completed is not None:
@@ -149,8 +147,3 @@ def _headers(x: Exchange, part: PartRecord, attributes: Attributes) -> dict[str,
 
 def _no_such_part(upload: UploadRecord, number: int) -> S3Error:
     return S3Error("NoSuchPart", UploadId=upload.id, PartNumber=str(number))
-
-
-def _not_before_completion(cause: str) -> S3Error:
-    message = f"The {cause} of this server cannot read a part before its upload is completed."
-    return S3Error("NotImplemented", message)

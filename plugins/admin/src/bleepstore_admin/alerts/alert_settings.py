@@ -56,7 +56,7 @@ class AlertSettings(HashableValue):
 
 
 def configured_alerts(settings: Settings) -> AlertSettings | None:
-    """The section, if it has a URL. A plugin for an earlier release can have a section with this name."""
+    """The section, if it has a URL."""
     section = settings.sections.get(SECTION)
     is_used = isinstance(section, AlertSettings) and bool(section.url or section.heartbeat_url)
     return section if is_used else None

@@ -18,10 +18,7 @@ COMPUTED = "computed"
 async def get_configuration(call: Call) -> Json:
     """GetConfiguration: secrets are ``***``."""
     settings = call.services.settings
-    replaced = tuple(
-        f"{name}." for name in settings.sections
-    )  # an earlier plugin can have a name of the core
-    values = [entry for entry in _values(settings, "") if not f"{entry[0]}.".startswith(replaced)]
+    values = [*_values(settings, "")]
     for name, section in settings.sections.items():
         values += _values(section, f"{name}.")
     shown = {

@@ -16,7 +16,6 @@ from functools import partial
 from typing import Any
 
 from bleepstore.access import Decision
-from bleepstore.admin.shared_actions import shared_action_refusal
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json
 from bleepstore.auth.policies.decision import decide_by_policies
 from bleepstore.exchange import Access
@@ -107,9 +106,7 @@ async def can_trace(call: Call) -> bool:
     access = Access(
         identity=call.identity, permission=replace(x.operation.permission, action=TRACE), exchange=x
     )
-    if await decide_by_policies(access, "*") is not Decision.ALLOW:
-        return False
-    return await shared_action_refusal(access) is None
+    return await decide_by_policies(access, "*") is Decision.ALLOW
 
 
 def _add_details(processes: Processes, requests: Sequence[Json]) -> None:

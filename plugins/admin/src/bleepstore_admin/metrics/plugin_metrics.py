@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from bleepstore.exchange import Services
@@ -18,7 +18,6 @@ from bleepstore.metrics import MetricFamily, MetricSource
 from bleepstore.monitoring.metric_registry import MetricRegistry
 
 from bleepstore_admin.metrics.counters import FAILING_SOURCES
-from bleepstore_admin.metrics.metric_versions import metrics_of
 
 TIMEOUT = 5.0
 """Seconds after which a source is cancelled. By default Prometheus waits for 10."""
@@ -36,30 +35,23 @@ async def with_plugin_families(
     services: Services, of_kernel: Sequence[MetricFamily], reserved: set[str]
 ) -> list[MetricFamily]:
     """The families of the kernel and of all sources that work. ``reserved``: further names of samples."""
-    registry = services.shared[MetricRegistry]
-    sources = registry.sources()
+    sources = services.shared[MetricRegistry].sources()
     tasks = [asyncio.create_task(_read(source, services), name="metrics") for _, source in sources]
     try:
         if tasks:  # unlike a timeout, this does not depend on the sources' reaction to cancellation
             await asyncio.wait(tasks, timeout=TIMEOUT)
     finally:
         late = [task for task in tasks if task.cancel()]
-    built_in = [*of_kernel]
-    added: list[MetricFamily] = []
+    shown = [*of_kernel]
+    owners = dict.fromkeys(reserved | _all_names(of_kernel), "the core")
     failures: dict[str, str] = {}
     for (plugin, _), task in zip(sources, tasks, strict=True):
         try:
             if task in late:
                 raise _Invalid(f"its source did not finish within {TIMEOUT:g} s")
             families = task.result()
-            if plugin in registry.third_parties:
-                known = metrics_of(registry.third_parties[plugin])
-                older = [family for family in built_in if family.name in known]
-                _check_names(families, reserved | _all_names([*older, *added]))
-                added += families
-            else:
-                _check_names(families, reserved | _all_names(built_in))
-                built_in += families
+            owners = _with_names(owners, families, f"plugin {plugin}")
+            shown += families
         except (MetadataBusy, MetadataUnavailable):
             continue  # that is a problem of its own
         except (Exception, asyncio.CancelledError) as error:
@@ -70,9 +62,7 @@ async def with_plugin_families(
     area = SharedMemory.of(services).area(FAILING_SOURCES)
     with area.locked():
         area.write(failures)
-    # A built-in family gives way to a plugin that had its name first.
-    taken = _all_names(added)
-    return [*(family for family in built_in if taken.isdisjoint(sample_names(family))), *added]
+    return shown
 
 
 def sample_names(family: MetricFamily) -> set[str]:
@@ -86,12 +76,15 @@ def _all_names(families: Iterable[MetricFamily]) -> set[str]:
     return {name for family in families for name in sample_names(family)}
 
 
-def _check_names(families: Sequence[MetricFamily], taken: set[str]) -> None:
-    names = set(taken)
+def _with_names(owners: Mapping[str, str], families: Sequence[MetricFamily], owner: str) -> dict[str, str]:
+    """The owner of each name, with those of ``families``. Raises _Invalid if one of them is taken."""
+    extended = dict(owners)
     for family in families:
-        if not names.isdisjoint(own := sample_names(family)):
-            raise _Invalid(f"another metric has the name {family.name}")
-        names |= own
+        for name in sorted(sample_names(family)):
+            if name in extended:
+                raise _Invalid(f"its metric {family.name} clashes with a metric of {extended[name]}")
+            extended[name] = owner
+    return extended
 
 
 async def _read(source: MetricSource, services: Services) -> Sequence[MetricFamily]:

@@ -107,5 +107,5 @@ class ReplicationSettings(SectionWithBuckets):
 
 def replication_settings(settings: Settings) -> ReplicationSettings:
     """The section, or its defaults."""
-    section = settings.sections.get(SECTION)  # an earlier plugin can have this name
+    section = settings.sections.get(SECTION)  # a plugin can have this name while the feature is disabled
     return section if isinstance(section, ReplicationSettings) else ReplicationSettings()

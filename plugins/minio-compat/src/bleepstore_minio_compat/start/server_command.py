@@ -190,7 +190,7 @@ class Server(Launcher):
 def _key_file_advice(settings: Settings) -> str:
     """Say which backups have the key file of users, and whether the operator needs a copy."""
     backup: Any = settings.sections.get("backup")
-    if not hasattr(backup, "include_keys"):  # the plugin that makes backups is not loaded
+    if backup is None:  # the plugin that makes backups is not loaded
         return "keep a copy if you add users"
     if not backup.include_keys:
         return "backup.include_keys is false, so keep a copy if you add users"

@@ -11,11 +11,10 @@ from collections.abc import Iterable
 from typing import Any, ClassVar
 
 import pytest
-from bleepstore.app.plugins.built_in_names import is_built_in
 from bleepstore.app.plugins.discovery import Plugins, discover
 from bleepstore.app.plugins.plugin_imports import all_imports, core_imports
 from bleepstore.metadata import MetadataEngine
-from bleepstore.optional.own_packages import BUNDLED
+from bleepstore.optional.own_packages import BUNDLED, is_built_in
 from bleepstore.plugin import PROJECT, Context, MetadataSpec, StorageSpec
 from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend

@@ -16,9 +16,9 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from pathlib import Path
 
-from bleepstore.app.plugins.built_in_names import is_built_in
 from bleepstore.app.plugins.discovery import Plugins, discover, installed_plugins, is_core
 from bleepstore.interprocess import system
+from bleepstore.optional.own_packages import is_built_in
 from bleepstore.plugin import PROJECT
 from bleepstore.secret import Secret
 from bleepstore.server.heap_trimmer import use_one_heap
