@@ -35,7 +35,7 @@ from tests.support.kinds_of_keys import (
     set_status,
 )
 from tests.support.query_calls import add_access_key, connect, request_session
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
@@ -158,13 +158,13 @@ def test_restore_has_the_keys_of_the_backup_and_ends_all_sessions(old, keys, new
     assert [reads(new.url, session) for session in sessions] == [ALL, ALL]
 
 
-def test_release_0_4_refuses_the_sessions_of_users_after_a_restore(old, keys, new_server, tmp_path):
+def test_last_release_refuses_the_sessions_after_a_restore(old, keys, new_server, tmp_path):
     old.run("backup", then=[tmp_path / "backup"])
     new = new_server("new")
     new.run("restore", then=[tmp_path / "backup"])
     shutil.copy(key_file(old), key_file(new))
-    new.code = environment_of("bc53116", tmp_path / "code")
-    assert reads_of_all(new.start().url, keys) == WORKING | dict.fromkeys(USER_SESSIONS, INVALID_TOKEN)
+    new.code = environment_of(LAST_RELEASE, tmp_path / "code")
+    assert reads_of_all(new.start().url, keys) == WORKING | dict.fromkeys(SESSIONS, INVALID_TOKEN)
     session = request_session(new.url, keys["chosen"])
     new.code = {}
     assert reads(new.restart().url, session) == ALL

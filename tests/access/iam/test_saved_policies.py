@@ -14,7 +14,7 @@ MARKED = ["\ufeff" + TEXT, ("\ufeff" + TEXT).encode().decode("cp1252")]
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le", "utf-16-be"])
 def test_bucket_policy_is_stored_without_its_byte_order_mark(connect, bucket, encoding):
-    """Earlier releases, also as nodes of a cluster, can read only UTF-8 without a mark."""
+    """Stored policies are read as UTF-8 without a mark."""
     statement = {**STATEMENT, "Effect": "Deny", "Principal": "*", "Resource": f"arn:aws:s3:::{bucket}/a"}
     text = json.dumps({"Statement": [statement]}, ensure_ascii=False)
     s3 = connect("s3")

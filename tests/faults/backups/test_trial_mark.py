@@ -63,14 +63,6 @@ def test_salvage_of_a_moved_trial_gives_a_trial(trial, tmp_path, lost):
     assert has_row(tmp_path / "salvaged", FEATURE_LEVEL if lost == "metadata.db" else 21)
 
 
-def test_release_0_5_refuses_a_trial(trial, tmp_path):
-    server = ServerProcess(tmp_path / "old", code=environment_of("75fe60f", tmp_path / "code"))
-    server.directory.mkdir()
-    shutil.move(trial, server.data)
-    with pytest.raises(RuntimeError, match="needs feature level 21"):
-        server.start()
-
-
 class ThirdParty:
     requires_api = API_VERSION
 

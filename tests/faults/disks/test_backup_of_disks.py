@@ -13,6 +13,7 @@ from bleepstore_backend_local.disk_commands.adding import add_disk
 from tests.faults.disks.disk_server import content, files_on, root_of
 from tests.faults.disks.stored_disks import DiskStore, assert_serves, damage, run, store_fixture, unmounted  # noqa: F401
 from tests.faults.disks.test_missing_disk import hanging
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
@@ -63,13 +64,13 @@ def tree(folder):
     return {path: path.read_bytes() for path in paths if path.is_file()}
 
 
-def test_backup_links_the_files_of_all_disks_and_release_0_3_restores_it(store, tmp_path):
+def test_backup_links_the_files_of_all_disks_and_the_last_release_restores_it(store, tmp_path):
     assert "3 new files" in store.run("backup", store.backup)
     objects = store.backup / "objects"
     for key, disk in store.disks.items():
         assert store.file(key, objects).samefile(store.file(key, disk))
     assert not (objects / "disks.json").exists()
-    variables = environment_of("d012972", tmp_path / "release")
+    variables = environment_of(LAST_RELEASE, tmp_path / "release")
     line = [sys.executable, "-m", "bleepstore", "restore", tmp_path / "new/data", store.backup, "--verify"]
     subprocess.run(line, env={**environment(), **variables}, cwd=tmp_path, check=True)
     assert_serves(tmp_path / "new", "abc")

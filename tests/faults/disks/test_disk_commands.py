@@ -5,20 +5,19 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from bleepstore_backend_local.disks.disk_list import read_list, write_list
+from bleepstore_backend_local.disks.list_changes import identity
 
 from tests.faults.disks.disk_server import content, files_on, lose, move_file, root_of
 from tests.faults.disks.loop_disk import MB
 from tests.support.cluster.cluster_commands import wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run_command
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
 from tests.support.status_client import problems
@@ -218,21 +217,20 @@ def test_forget_of_drained_disks_asks_nothing_and_clears_the_mark(server, tmp_pa
     assert not list(second.iterdir())
 
 
-def test_previous_release_opens_the_store_only_while_it_has_one_disk(server, tmp_path):
+def test_store_has_format_2_only_while_it_has_a_further_disk(server, tmp_path):
     assert server.stop() == 0
-    variables = environment() | environment_of("d012972", tmp_path / "code")
-
-    def scrub():
-        command = [sys.executable, "-m", "bleepstore", "scrub", tmp_path / "data"]
-        return subprocess.run(command, env=variables, capture_output=True, text=True)
+    (tmp_path / "used").mkdir()
+    (tmp_path / "used/file").touch()
 
     disks(server)
-    disks(server, "add", tmp_path / "code", code=2)
-    assert scrub().returncode == 0
+    disks(server, "add", tmp_path / "used", code=2)
+    assert identity(root_of(server))[1] == 1
+
     second = added(server, "second")
-    assert "has format 2" in scrub().stderr
+    assert identity(root_of(server))[1] == 2
+
     disks(server, "forget", second)
-    assert scrub().returncode == 0
+    assert identity(root_of(server))[1] == 1
 
 
 def fill(path):

@@ -1,4 +1,4 @@
-"""Each new file records the object that it was written for, and earlier releases do not notice it."""
+"""Each new file records the object that it was written for."""
 
 import base64
 import json
@@ -12,6 +12,7 @@ from bleepstore_backend_local.blobs.label_attribute import read_label
 
 from tests.support.accounts import FIRST
 from tests.support.encryption import MIB, MODES, content, encrypting_server, upload_in_parts
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of, runs_release
 from tests.support.releases.store_clients import client
 from tests.support.server import ServerProcess
@@ -103,8 +104,8 @@ def test_import_and_rekey_label_their_files(tmp_path):
     assert label[:4] == ("photos", "cat.txt", "text/plain", None)
 
 
-def test_earlier_release_reads_scrubs_and_backs_up_labelled_files(tmp_path):
-    code = environment_of("d012972", tmp_path / "code")
+def test_last_release_reads_scrubs_and_backs_up_labelled_files(tmp_path):
+    code = environment_of(LAST_RELEASE, tmp_path / "code")
     server = ServerProcess(tmp_path / "store", forked=False)
     keys = (FIRST.access_key, FIRST.secret_key)
     try:
@@ -117,7 +118,7 @@ def test_earlier_release_reads_scrubs_and_backs_up_labelled_files(tmp_path):
             client(server.start().url, keys).get_object(Bucket="photos", Key="k" * 1024)["Body"].read()
             == LARGE
         )
-        assert runs_release(server.process.pid, "d012972"), "the server runs other code"
+        assert runs_release(server.process.pid, LAST_RELEASE), "the server runs other code"
     finally:
         server.kill()
     data = server.directory / "data"

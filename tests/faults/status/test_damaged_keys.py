@@ -15,6 +15,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.commands import run
 from tests.support.encryption import content, key_file
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
@@ -171,9 +172,12 @@ def test_damaged_key_of_a_release_is_found_without_a_checksum(new_store, release
 
 
 @pytest.mark.parametrize("has_checksums", [False, True])
-def test_rotation_by_a_release_is_not_damage_and_the_release_restores(new_store, release, has_checksums):
+def test_rotation_by_a_release_is_not_damage_and_the_last_release_restores(
+    new_store, release, has_checksums, tmp_path
+):
+    last_release = environment_of(LAST_RELEASE, tmp_path / "last-release")
     store = new_store()
-    store.code = {} if has_checksums else release
+    store.code = last_release if has_checksums else release
     store.fill()
     assert store.stop() == 0
     store.without_key("backup", store.data, store.folder)
@@ -185,8 +189,8 @@ def test_rotation_by_a_release_is_not_damage_and_the_release_restores(new_store,
     assert store.stop() == 0
     store.without_key("backup", store.data, store.folder)
     assert files_with(store.folder, old) == []
-    run_release(release, store, "restore", store.directory / "new", store.folder)
-    run_release(release, store, "export", store.directory / "new", store.directory / "out")
+    run_release(last_release, store, "restore", store.directory / "new", store.folder)
+    run_release(last_release, store, "export", store.directory / "new", store.directory / "out")
     assert (store.directory / "out" / "bucket" / "large").read_bytes() == BODIES["large"]
     flip(store.data)
     assert "is damaged in the store" in store.without_key("backup", store.data, store.folder, status=1)

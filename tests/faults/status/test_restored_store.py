@@ -14,6 +14,7 @@ from tests.support.commands import run
 from tests.support.emulators.aws import BUCKET, KEYS, bleepstore, settings
 from tests.support.encryption import key_file, upload_in_parts
 from tests.support.jobs import ACCOUNT, DELETION, TAGGING, deleting, generated, job_server
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.status_client import (
     problems,
@@ -36,7 +37,7 @@ STOPPED = {
 
 @pytest.fixture(scope="module")
 def code(tmp_path_factory):
-    return environment_of("d012972", tmp_path_factory.mktemp("code"))
+    return environment_of(LAST_RELEASE, tmp_path_factory.mktemp("code"))
 
 
 @pytest.fixture
@@ -109,7 +110,7 @@ def test_job_that_waits_for_its_first_confirmation_is_not_a_problem(new_server):
 
 @pytest.mark.ci
 @pytest.mark.parametrize("state", ["Ready", "New"])
-def test_release_opens_a_restored_store_and_waits_for_the_confirmation(new_server, code, state):
+def test_last_release_opens_a_restored_store_and_waits_for_the_confirmation(new_server, code, state):
     old = new_server("old")
     new = new_server("new")
     bucket, job = backup_with_deletion(old, state)

@@ -6,7 +6,6 @@ import pytest
 from bleepstore_minio_compat.dialect.notice import AWS_RULES
 
 from tests.support.commands import run
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.status_client import call
 
@@ -136,15 +135,6 @@ def test_only_a_command_that_creates_stores_records_the_dialect(tmp_path):
     assert server.rows(LEVEL) == [(4,)]
     configured.run("import", then=[tmp_path / "files"])
     assert server.rows("SELECT value FROM notes WHERE name = 'dialect'") == [("minio",)]
-
-
-@pytest.mark.system
-def test_release_0_4_refuses_a_store_with_the_dialect(tmp_path):
-    with running(tmp_path, MINIO):
-        pass
-    old = ServerProcess(tmp_path, code=environment_of("bc53116", tmp_path / "code"))
-    with pytest.raises(RuntimeError, match="needs feature level 17"):
-        old.start()
 
 
 @pytest.mark.parametrize(

@@ -194,18 +194,16 @@ def test_listener_outlasts_a_full_disk(tmp_path):
 
 
 @pytest.mark.system
-def test_release_0_3_opens_a_store_that_crashed_with_a_listener(tmp_path):
+def test_watch_of_a_crashed_listener_is_deleted_after_its_bucket(tmp_path):
     with serving(tmp_path / "server") as (server, s3):
         with EventStream(server.url, "bucket"):
             s3.put_object(Bucket="bucket", Key="a", Body=b"x")
             server.kill()
-        server.code = environment_of(RELEASE, tmp_path / "code")
         s3 = connect(server.start().url, "s3", FIRST)
         assert s3.get_object(Bucket="bucket", Key="a")["Body"].read() == b"x"
         s3.delete_object(Bucket="bucket", Key="a")
         s3.delete_bucket(Bucket="bucket")
         server.stop()
-        server.code = {}
         server.settings = {"upkeep": {"interval": 1}}
         server.prelude = (
             "from bleepstore.sqlite.feature_reads import watch_reads\nfrom bleepstore.upkeep import cleanup\n"

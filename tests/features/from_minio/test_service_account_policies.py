@@ -9,6 +9,7 @@ from tests.features.from_minio.mc_program import Mc
 from tests.support.accounts import FIRST
 from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import add_access_key, connect, outcome, request_session
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 
@@ -71,7 +72,7 @@ def test_sts_and_iam_refuse_policy_without_statements(scene, document):
     } == {"400 MalformedPolicyDocument"}
 
 
-def test_keys_of_release_0_4_keep_their_rights_and_it_reads_a_key_without_rights(tmp_path):
+def test_keys_of_release_0_4_keep_their_rights_also_after_the_way_back(tmp_path):
     release = environment_of("bc53116", tmp_path / "code")
     server = ServerProcess(tmp_path / "server", settings={"buckets": ["lake"]}, code=release)
 
@@ -89,7 +90,7 @@ def test_keys_of_release_0_4_keep_their_rights_and_it_reads_a_key_without_rights
         for key in (wide, narrow):
             write_back(scene, key)
         locked = scene.service_account(FIRST, policy=EMPTY)
-        scene = restart(release)
+        scene = restart(environment_of(LAST_RELEASE, tmp_path / "last-release"))
         write_back(scene, locked)
         assert [rights(scene, key) for key in (wide, narrow, locked)] == [ALL, ONLY_READ, NONE]
     finally:

@@ -9,7 +9,6 @@ import pytest
 from tests.features.replication.checked_buckets import Checked, put
 from tests.support.emulators import aws
 from tests.support.emulators.faulty_http import faulty
-from tests.support.releases.release_code import environment_of
 from tests.support.replication import (
     WATCH_INTERVAL,
     exact_histories,
@@ -38,13 +37,8 @@ OLD_VERSIONS = {"ID": "old", "Status": "Enabled", "NoncurrentVersionExpiration":
 class Sites:
     """The bucket ``photos`` of ``near`` is copied to ``copy`` of ``far``, through a proxy."""
 
-    def __init__(self, start, stack, *, prelude=WATCHING, code=None, **far):
+    def __init__(self, start, stack, *, prelude=WATCHING, **far):
         self.far = start(**far)
-        if code:
-            self.far.stop()
-            shutil.rmtree(self.far.directory / "data")
-            self.far.code = code
-            self.far.start()
         versioned_bucket(self.far.s3, "copy")
         self.faults = stack.enter_context(faulty(self.far.url))
         self.near = start(
@@ -117,22 +111,6 @@ def test_loss_is_noticed_if_the_source_was_stopped_and_has_newer_versions(sites)
     both.faults.disarm()
     both.near.prelude = WATCHING
     both.near.start()
-    both.wait_until_equal()
-
-
-@pytest.mark.ci
-def test_restored_replica_of_an_earlier_release_is_filled(sites, tmp_path):
-    both = sites(code=environment_of("d012972", tmp_path / "code"))
-    data = both.far.directory / "data"
-    both.write("a")
-    both.far.stop()
-    shutil.copytree(data, both.backup)
-    both.far.start()
-    both.write("b")
-    both.far.stop()
-    shutil.rmtree(data)
-    shutil.copytree(both.backup, data)
-    both.far.start()
     both.wait_until_equal()
 
 

@@ -19,7 +19,6 @@ from tests.support.changing_buckets import (
     wait_until_paused,
 )
 from tests.support.encryption import refused
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.status_client import call
 from tests.support.waiting import wait_for
@@ -97,15 +96,11 @@ def test_copies_are_finished_after_a_kill_and_the_last_removal_frees_their_files
     assert server.log_lines("Traceback") == []
 
 
-@pytest.mark.system
-def test_release_0_4_opens_a_store_until_its_first_snapshot(server, tmp_path):
-    code = environment_of("bc53116", tmp_path / "code")
-    objects = fill(server.start().s3)
+def test_first_snapshot_raises_the_feature_level_but_a_listing_does_not(server):
+    level = "SELECT feature_level FROM state"
+    fill(server.start().s3)
     assert call(server, "GET", "buckets", SOURCE, "snapshots")["snapshots"] == []
-    server.code = code
-    assert contents(server.restart(), SOURCE) == objects
-    server.code = {}
-    begin(server.restart(), "snapshots", "monday")
-    server.code = code
-    with pytest.raises(RuntimeError, match="needs feature level 18"):
-        server.restart()
+    assert server.rows(level) < [(18,)]
+
+    begin(server, "snapshots", "monday")
+    assert server.rows(level) == [(18,)]

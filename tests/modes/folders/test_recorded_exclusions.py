@@ -13,8 +13,9 @@ from bleepstore.settings import AuthSettings, Settings, StorageSettings
 from bleepstore_backend_files.settings import FilesSettings
 
 from tests.modes.folders.folder_server import share_of, write
-from tests.support.commands import run, run_command
+from tests.support.commands import run, run_command, run_release
 from tests.support.encryption import key_file
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
@@ -168,4 +169,19 @@ def test_names_that_release_0_6_recorded_stay_excluded(server, tmp_path):
     server.code = environment_of("8492c8f", tmp_path / "code")
     start(server, "private", "!.snap")
     server.code = {}
+    assert start(server) == [PUBLIC]
+
+
+def test_last_release_keeps_the_exclusions_of_a_record_with_a_lift(server, tmp_path):
+    last_release = environment_of(LAST_RELEASE, tmp_path / "code")
+    start(server, "private", PUBLIC)
+    start(server, f"!{PUBLIC}")
+    wait_for(lambda: server.keys("docs") == [PUBLIC])
+    server.stop()
+
+    run_release(last_release, "rescan", server.data, "--fix")
+    run_release(last_release, "export", server.data, tmp_path / "export")
+    assert [path.name for path in (tmp_path / "export").rglob("*.txt")] == [PUBLIC]
+
+    server.code = last_release
     assert start(server) == [PUBLIC]

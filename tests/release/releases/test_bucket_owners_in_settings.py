@@ -1,6 +1,5 @@
 """A name in a setting means a bucket of the first account, unless it has an owner or is older."""
 
-import sys
 from contextlib import closing
 from http.client import HTTPConnection
 
@@ -107,19 +106,14 @@ def test_name_with_owner_accepts_only_bucket_of_this_account(server, far):
         assert_refused(server, other)
 
 
-def test_bucket_of_earlier_release_works_until_it_is_deleted(server, far, tmp_path, monkeypatch):
-    code = environment_of(RELEASE, tmp_path / "code")
-
-    def start_release():
-        with monkeypatch.context() as patch:
-            # A forked server would have imported the code of this release.
-            patch.setenv("BLEEPSTORE_COMMAND", f"{sys.executable} -m bleepstore")
-            patch.setattr(server, "environ", code)
-            patch.setattr(server, "workers", 1)
-            return server.start()
-
+def test_bucket_of_earlier_release_works_until_it_is_deleted(server, far, tmp_path):
     server.settings |= naming(far, NAME)
-    create_site(start_release().client(SECOND))
+    server.code = environment_of(RELEASE, tmp_path / "code")
+    server.workers = 1
+    create_site(server.start().client(SECOND))
+
+    server.code = {}
+    server.workers = 2
     for _ in range(2):
         server.restart(buckets=[f"{NAME}:public-read"])
         wait_for(lambda: warned(server, "predates the upgrade") == SETTINGS)
@@ -129,5 +123,3 @@ def test_bucket_of_earlier_release_works_until_it_is_deleted(server, far, tmp_pa
     server.s3.delete_bucket(Bucket=NAME)
     create_site(server.client(SECOND))
     assert_refused(server, server.client(SECOND))
-    assert server.stop() == 0
-    assert_accepted(start_release(), server.client(SECOND))  # the way back

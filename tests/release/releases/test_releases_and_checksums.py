@@ -1,6 +1,5 @@
-"""Earlier releases know no checksums of rows. No change between them and this one causes a false alarm."""
+"""Releases up to 0.5 wrote no checksums of rows. No store that a release has left causes a false alarm."""
 
-import shutil
 from contextlib import closing, contextmanager
 
 import pytest
@@ -37,6 +36,11 @@ def serving(folder, **options):
         server.stop()
 
 
+def put_files(server):
+    for key, body in FILES.items():
+        server.s3.put_object(Bucket="photos", Key=key, Body=body)
+
+
 def check_sealed_without_alarm(folder, files):
     assert first_damage(folder / "data/metadata.db") is None
     with serving(folder) as server:
@@ -48,18 +52,12 @@ def check_sealed_without_alarm(folder, files):
     assert not [*server.data.glob("status/problem.damaged*")]
 
 
-@pytest.fixture(scope="module")
-def template(tmp_path_factory):
-    with serving(tmp_path_factory.mktemp("template"), buckets=["photos"]) as server:
-        for key, body in FILES.items():
-            server.s3.put_object(Bucket="photos", Key=key, Body=body)
-    return server.data
+def writer_before(release, folder):
+    """The code that writes a store with checksums before a release uses it.
 
-
-@pytest.fixture
-def data(template, tmp_path):
-    """A new store of this release, with ``FILES``."""
-    return shutil.copytree(template, tmp_path / "data")
+    Today's code only has to write stores that the last release opens.
+    """
+    return {} if release == LAST_RELEASE else environment_of(LAST_RELEASE, folder / "writer")
 
 
 def test_store_of_a_release_gets_checksums(release, tmp_path, open_store):
@@ -69,7 +67,9 @@ def test_store_of_a_release_gets_checksums(release, tmp_path, open_store):
 
 
 @pytest.mark.parametrize("release", ["e4efe20", WITHOUT_CHECKSUMS, LAST_RELEASE])
-def test_new_store_is_sealed_again_after_a_release_has_written(release, data, tmp_path):
+def test_store_is_sealed_again_after_a_release_has_written(release, tmp_path):
+    with serving(tmp_path, code=writer_before(release, tmp_path), buckets=["photos"]) as server:
+        put_files(server)
     with serving(tmp_path, code=environment_of(release, tmp_path / "code")) as old:
         assert old.read("photos", "large") == FILES["large"]
         old.s3.put_object(Bucket="photos", Key="small", Body=b"changed")
@@ -79,9 +79,11 @@ def test_new_store_is_sealed_again_after_a_release_has_written(release, data, tm
 
 
 @pytest.mark.parametrize("release", [WITHOUT_CHECKSUMS, LAST_RELEASE])
-def test_commands_of_a_release_cause_no_alarm(release, data, tmp_path):
+def test_commands_of_a_release_cause_no_alarm(release, tmp_path):
     code = environment_of(release, tmp_path / "code")
-    with serving(tmp_path) as server:
+    data = tmp_path / "data"
+    with serving(tmp_path, code=writer_before(release, tmp_path), buckets=["photos"]) as server:
+        put_files(server)
         server.iam.create_user(UserName="alice")
         server.iam.create_access_key(UserName="alice")  # a restore changes its row
         run_release(code, "backup", data, tmp_path / "backup")
@@ -99,7 +101,8 @@ def test_commands_of_a_release_cause_no_alarm(release, data, tmp_path):
 
 
 def test_restore_by_release_0_4_of_an_unfinished_job_causes_no_alarm(tmp_path):
-    with serving(tmp_path, buckets=["photos"]) as server:
+    writer = environment_of(LAST_RELEASE, tmp_path / "writer")
+    with serving(tmp_path, code=writer, buckets=["photos"]) as server:
         server.s3.put_object(Bucket="photos", Key="small", Body=b"text")
         job = server.jobs.create(
             {"S3DeleteObjectTagging": {}},
@@ -108,22 +111,19 @@ def test_restore_by_release_0_4_of_an_unfinished_job_causes_no_alarm(tmp_path):
             ConfirmationRequired=True,
         )
         server.jobs.wait(job, "Suspended")
-    run("backup", server.data, tmp_path / "backup")
+    run_release(writer, "backup", server.data, tmp_path / "backup")
     code = environment_of("bc53116", tmp_path / "code")
     assert "batch confirm" in run_release(code, "restore", tmp_path / "new/data", tmp_path / "backup")
     check_sealed_without_alarm(tmp_path / "new", {"small": b"text"})
 
 
-@pytest.mark.parametrize("has_tables", [False, True])
-def test_backup_works_next_to_a_server_of_release_0_5(data, tmp_path, has_tables):
+def test_backup_works_next_to_a_server_without_checksums(tmp_path):
+    """An upgrade replaces the commands before the server is restarted."""
     code = environment_of(WITHOUT_CHECKSUMS, tmp_path / "code")
-    if not has_tables:
-        shutil.rmtree(data)
-    with serving(tmp_path, code=code, buckets=[] if has_tables else ["photos"]) as old:
-        for key, body in FILES.items():
-            old.s3.put_object(Bucket="photos", Key=key, Body=body)
-        assert "restart the server" in run("scrub", data, status=2)
-        run("backup", data, tmp_path / "backup")
+    with serving(tmp_path, code=code, buckets=["photos"]) as old:
+        put_files(old)
+        assert "restart the server" in run("scrub", old.data, status=2)
+        run("backup", old.data, tmp_path / "backup")
     run("export", tmp_path / "backup", tmp_path / "out")
     assert (tmp_path / "out/photos/large").read_bytes() == FILES["large"]
     run("scrub", tmp_path / "backup")

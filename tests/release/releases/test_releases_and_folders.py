@@ -1,4 +1,4 @@
-"""A state and a folder that 0.5 has written serve as before, and 0.5 can serve them again."""
+"""A state and a folder that 0.5 has written serve as before, also after the way back."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.modes.folders.folder_server import folder_server, share_of, write
 from tests.release.releases.fact_comparison import assert_unchanged
 from tests.release.releases.snapshot_stores import RELEASE
 from tests.release.releases.store_facts import Facts, ask
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
@@ -58,8 +58,9 @@ def server(tmp_path: Path):
     server.kill()
 
 
-def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(server: ServerProcess) -> None:
-    release = server.code
+def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(
+    server: ServerProcess, tmp_path: Path
+) -> None:
     folder = share_of(server) / "docs"
     for key, content in {**UPLOADS, "edited": b"price=10", EXCLUDED: b"old"}.items():
         server.s3.put_object(**DOCS, Key=key, Body=content, **DESCRIPTION)
@@ -94,6 +95,12 @@ def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(server
     assert server.stop() == 0
     assert feature_level_of(server.data / "metadata.db") == level
 
-    server.code = release
+    server.code = environment_of(LAST_RELEASE, tmp_path / "last-release")
     server.start()
-    assert_unchanged(before | hidden | new, facts(server, [*KEPT, EXCLUDED, "unfinished"]), at_least=100)
+    assert_unchanged(before | new, facts(server, [*KEPT, "unfinished"]), at_least=100)
+
+    # The row of the excluded file was kept, with its tags and its ACL.
+    server.code = {}
+    server.settings["storage"]["files"]["exclude"] = ["!#recycle"]
+    server.restart()
+    assert_unchanged(hidden, facts(server, [EXCLUDED]), at_least=20)

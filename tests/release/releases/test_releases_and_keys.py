@@ -1,4 +1,4 @@
-"""Release 0.3 opens a store with sessions and generated keys, but not with newer kinds of keys."""
+"""Sessions and generated keys keep the feature level of a store, and other kinds of keys raise it."""
 
 import pytest
 from bleepstore.metadata.commands import KEY_LEVEL
@@ -11,18 +11,11 @@ from tests.support.kinds_of_keys import (
     create_objects,
     create_user,
     reads,
-    set_status,
 )
 from tests.support.query_calls import KeyPair, add_access_key, connect, outcome, request_session
 from tests.support.releases.archives import FIRST as RECORDED_FIRST
 from tests.support.releases.archives import feature_level_of
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
-
-
-@pytest.fixture(scope="module")
-def code(tmp_path_factory):
-    return environment_of("d012972", tmp_path_factory.mktemp("code"))
 
 
 @pytest.fixture
@@ -39,13 +32,7 @@ def level_of(server):
     return feature_level_of(server.directory / "data" / "metadata.db")
 
 
-def restart(server, code):
-    assert server.stop() == 0
-    server.code = code
-    return server.start()
-
-
-def test_release_0_3_serves_a_store_with_sessions_and_three_generated_keys(server, code):
+def test_sessions_generated_keys_and_refused_keys_keep_the_level(server):
     level = level_of(server)
     first = create_user(server.url)
     keys = [first, add_access_key(server.url, FIRST, UserName=first.user)]
@@ -60,26 +47,15 @@ def test_release_0_3_serves_a_store_with_sessions_and_three_generated_keys(serve
     }.items():
         parameters = {"UserName": first.user, **NEWER_FIELDS, **parameters}
         assert outcome(add_access_key, server.url, FIRST, **parameters) == refusal
-    assert level_of(server) == level
-
-    iam = connect(restart(server, code).url, "iam", FIRST)
     assert [reads(server.url, pair) for pair in keys] == [ALL] * 3
-    assert "" not in reads(server.url, session)
-    assert len(iam.list_access_keys(UserName=first.user)["AccessKeyMetadata"]) == 3
-    assert first.user.encode() in iam.get_credential_report()["Content"]
-    set_status(server.url, keys[2], "Inactive")
-    assert "" not in reads(server.url, keys[2])
-    assert reads(restart(server, {}).url, session) == ALL
+    assert level_of(server) == level
 
 
 @pytest.mark.parametrize("parameter", [*NEWER_FIELDS, "AccessKeyId"])
-def test_release_0_3_refuses_a_store_with_a_newer_key(server, code, parameter):
-    """It could not disable or delete an access key with a character that names of users cannot have."""
+def test_key_with_a_further_field_or_character_raises_the_level(server, parameter):
     value = NEWER_FIELDS.get(parameter, "team:anna")
     add_access_key(server.url, FIRST, UserName=create_user(server.url).user, **{parameter: value})
     assert level_of(server) == KEY_LEVEL
-    with pytest.raises(RuntimeError, match=f"needs feature level {KEY_LEVEL}"):
-        restart(server, code)
 
 
 def test_accounts_and_users_of_a_release_get_sessions(store):

@@ -1,4 +1,4 @@
-"""Undo after the rekey of release d012972, and that release after the rekey and import of today."""
+"""Undo after the rekey of release 0.3, and undo by the last release after a rekey and an import of today."""
 
 import os
 from datetime import timedelta
@@ -11,7 +11,7 @@ from tests.support.accounts import FIRST
 from tests.support.bucket_model import next_moment
 from tests.support.commands import run
 from tests.support.encryption import ARN, MODES, encrypting_server
-from tests.support.releases.archives import feature_level_of
+from tests.support.releases.archives import LAST_RELEASE, feature_level_of
 from tests.support.releases.release_code import environment_of
 from tests.support.replication import versioned_bucket
 from tests.support.waiting import PATIENCE, wait_for
@@ -76,7 +76,7 @@ def test_undo_keeps_objects_that_the_release_has_rekeyed_and_says_so(server, cod
     assert server.read("vault", "moved") == b"moved"
 
 
-def test_release_undoes_an_import_and_keeps_objects_that_were_rekeyed_today(server, code, tmp_path):
+def test_last_release_undoes_an_import_and_keeps_objects_that_were_rekeyed_today(server, tmp_path):
     s3 = server.start().s3
     versioned_bucket(s3, "vault")
     s3.put_object(Bucket="vault", Key="kept", Body=b"kept", **MODES["s3"])
@@ -89,6 +89,6 @@ def test_release_undoes_an_import_and_keeps_objects_that_were_rekeyed_today(serv
     server.run("key", "rotate")
     assert "1 version rewritten" in server.run("rekey")
     assert feature_level_of(server.directory / "data" / "metadata.db") < WRITE_TIME_LEVEL
-    server.code = code
+    server.code = environment_of(LAST_RELEASE, tmp_path / "code")
     undo(server.restart(), moment)
     assert keys_of(server) == ["kept"]

@@ -1,6 +1,7 @@
-"""pip and uv install the bundled plugins from each kind of source, upgrade release 0.6, and go back to it.
+"""Installers get the bundled plugins from each kind of source, upgrade the last release, and go back to it.
 
-Release 0.6 has these plugins inside the package ``bleepstore``. The tests need a clone with that release.
+The steps are those of ``docs/operate/upgrading.md``. The tests need a package index, and a clone with that
+release.
 """
 
 from __future__ import annotations
@@ -16,16 +17,16 @@ import pytest
 from bleepstore import __version__
 from bleepstore.optional.own_packages import BUNDLED
 
-from tests.release.install.installers import files_of, installing_with, pull
+from tests.release.install.installers import files_of, has_the_default_plugins, installing_with, pull
 from tests.release.install.installing import ROOT, UV, run, source_distributions_in
 from tests.support.partial_installation import KERNEL
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.server import ServerProcess
 from tests.support.status_client import call
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(1800), pytest.mark.full]
 
-RELEASE = "8492c8f"
-OLD_VERSION = "0.6.0"
+OLD_VERSION = "0.8.0"
 BODY = b"kept" * 50_000
 TEST_SERVER = """
 from bleepstore.testing import Server
@@ -37,7 +38,7 @@ with Server() as server:
 
 @pytest.fixture(scope="module")
 def release(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return files_of(RELEASE, tmp_path_factory.mktemp("release"))
+    return files_of(LAST_RELEASE, tmp_path_factory.mktemp("release"))
 
 
 @pytest.fixture(scope="module")
@@ -143,6 +144,28 @@ def test_upgrade_and_downgrade_keep_plugins_and_store(
         check_installation(programs, version)
 
 
+def test_upgrade_from_git_url_and_back_keeps_plugins_and_store(installer, release, checkout, tmp_path):
+    def installed() -> Path:
+        """The programs of the environment. pipx and uv keep only a link in their own folder."""
+        return (installer.programs / "bleepstore").resolve().parent
+
+    repository = tmp_path / "repository"
+    url = pull(repository, release)
+    earlier = run("git", "rev-parse", "HEAD", cwd=repository).strip()
+    installer("install", url)
+    check_installation(installed(), OLD_VERSION)
+
+    pull(repository, checkout)
+    installer(*(installer.upgrade or ("install", "--upgrade", url)))
+    has_the_default_plugins(installer.programs)
+    check_installation(installed(), __version__)
+
+    if installer.upgrade:
+        installer("uninstall", "bleepstore")
+    installer("install", f"{url}@{earlier}")
+    check_installation(installed(), OLD_VERSION)
+
+
 def test_make_renews_the_environment_after_a_pull_and_after_going_back(release, checkout, tmp_path):
     clone = tmp_path / "clone"
     # The Makefile includes files of the tests.
@@ -150,6 +173,6 @@ def test_make_renews_the_environment_after_a_pull_and_after_going_back(release, 
     make = ("make", ".venv/.runtime", f"PYTHON={os.path.realpath(sys.executable)}")  # `make serve` needs it
     for version, files in ((OLD_VERSION, release), (__version__, checkout), (OLD_VERSION, release)):
         pull(clone, files)
-        # `make test-full` exports SUITE, and the Makefile of 0.6 refuses a suite that it does not know.
+        # `make test-full` exports SUITE, and a Makefile refuses a suite that it does not know.
         run(*make, cwd=clone, MAKEFLAGS="", SUITE="")
         check_installation(clone / ".venv/bin", version)
