@@ -223,10 +223,11 @@ def test_broken_plugin_can_be_disabled(distribution, monkeypatch):
 
 
 @pytest.mark.full
-def test_two_plugins_with_one_name_are_listed_as_active(distribution):
+def test_second_plugin_with_one_name_is_listed_as_inactive(distribution):
     distribution("first", plugin="same")
     done = run_with(distribution("second", plugin="same"), "plugins")
     assert done.returncode == 0
-    assert done.stderr == ""
-    assert re.findall(r"^same +1.2.3 +(\w+) +yes", done.stdout, re.MULTILINE) == ["first", "second"]
-    assert "in plugins.disabled, second:same refers only to this one" in done.stdout
+    assert "plugin same of second: " in done.stderr
+    assert "of plugin same of first" in done.stderr
+    listed = re.findall(r"^same +1.2.3 +(\w+) +(yes|no)", done.stdout, re.MULTILINE)
+    assert listed == [("first", "yes"), ("second", "no")]
