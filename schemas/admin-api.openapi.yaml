@@ -677,7 +677,7 @@ paths:
                     type: array
                     items: {type: string}
                   refused:
-                    description: The other actions that were checked. Earlier releases do not send it, and check fewer.
+                    description: The other actions that were checked.
                     type: array
                     items: {type: string}
                   versioning:

@@ -178,7 +178,7 @@ PART = b'--b\r\nContent-Disposition: form-data; name="a"\r\n\r\n\r\n'
 MANY_PARTS = PART * 20_000 + b"--b--\r\n"
 LONG_WORK = {
     "many fields": (1, "/ask-before-deletion", FORM, b"key=%41&" * 50_000),
-    "escapes": (1, "/settings/tags", FORM, b"a=" + b"%" * 1_000_000),
+    "escapes": (1, "/settings/tags", FORM, b"do=add&a=" + b"%" * 1_000_000),
     "many parts": (1, "/upload", {"content-type": "multipart/form-data; boundary=b"}, MANY_PARTS),
     "previews": (3, "?object=json", {}, b""),
 }

@@ -10,6 +10,7 @@ import pytest
 from bleepstore_console.sections.policy_grants import Extent, read_grants
 
 from tests.support.accounts import SECOND
+from tests.support.console_forms import send_settings
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE
 
@@ -146,7 +147,7 @@ def object_access(console, bucket):
 
 
 def press(console, bucket, **button):
-    return console.post(f"/buckets/{bucket}/settings/policy", data=button, follow_redirects=True)
+    return send_settings(console, bucket, "policy", **button)
 
 
 @pytest.mark.parametrize("case", CASES.values(), ids=CASES)

@@ -9,10 +9,12 @@ from bleepstore.client import AsgiTransport, Client
 from bleepstore.settings import Settings
 from bleepstore_console.own_server import own_server
 
+from tests.support.console_forms import send_settings
+
 
 def test_bucket_has_its_size_against_the_quota_and_a_mark_if_public(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=bytes(2048))
-    console.post(f"/buckets/{bucket}/settings/quota", data={"size": "1 MiB", "objects": ""})
+    send_settings(console, bucket, "quota", size="1 MiB", objects="")
     private = console.get("/", params={"bucket": bucket}).text
     assert "2.0 KiB of 1.0 MiB" in private
     assert 'class="badge public"' not in private

@@ -9,6 +9,7 @@ import pytest
 from bleepstore_console.sections.access_settings import BLOCK_FLAGS
 
 from tests.support.accounts import SECOND
+from tests.support.console_forms import send_settings
 
 
 def page(console, bucket, path):
@@ -17,6 +18,10 @@ def page(console, bucket, path):
 
 def send(console, bucket, route, **fields):
     return html.unescape(console.post(f"/buckets/{bucket}/{route}", data=fields, follow_redirects=True).text)
+
+
+def save(console, bucket, tab, **fields):
+    return html.unescape(send_settings(console, bucket, tab, **fields).text)
 
 
 def keys(s3, bucket):
@@ -63,11 +68,11 @@ def test_panel_of_expiring_object_shows_date(console, s3, bucket):
 
 
 def test_panel_with_versions_mentions_their_acls_until_blocked(console, s3, bucket):
-    send(console, bucket, "settings/deleted", do="enable")
+    save(console, bucket, "versioning", do="enable")
     s3.put_object(Bucket=bucket, Key="a", ACL="public-read")
     s3.put_object(Bucket=bucket, Key="a")
     assert "Other versions" in page(console, bucket, "?object=a")
-    send(console, bucket, "settings/policy", do="block")
+    save(console, bucket, "policy", do="block")
     assert "Other versions" not in page(console, bucket, "?object=a")
 
 
@@ -89,25 +94,25 @@ def test_panel_with_named_readers_mentions_them_for_their_objects(console, s3, b
 
 
 def test_summary_with_block_mentions_acls_for_other_accounts(console, bucket):
-    send(console, bucket, "settings/policy", do="block")
+    save(console, bucket, "policy", do="block")
     assert "with other accounts by an ACL" in page(console, bucket, "/settings")
 
 
 def test_block_with_policy_for_one_network_claims_no_effect_on_it(console, s3, bucket):
     allow(s3, bucket, Condition={"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}})
-    tab = send(console, bucket, "settings/policy", do="block")
+    tab = save(console, bucket, "policy", do="block")
     assert BLOCK_FLAGS["RestrictPublicBuckets"] not in tab
     assert "policy stays in effect" in tab
 
 
-@pytest.mark.parametrize("tab", ["replication", "logging", "inventory"])
+@pytest.mark.parametrize("tab", ["replication", "access-log", "inventory"])
 def test_summary_with_public_destination_warns(console, s3, bucket, tab):
     target = f"{bucket}-copy"
     s3.create_bucket(Bucket=target)
     for name in (bucket, target):
-        send(console, name, "settings/deleted", do="enable")
+        save(console, name, "versioning", do="enable")
     assert "of their destination" not in page(console, bucket, "/settings")
-    send(console, bucket, f"settings/{tab}", do="add", id="a", target=target, format="CSV", frequency="Daily")
+    save(console, bucket, tab, do="add", id="a", target=target, format="CSV", frequency="Daily")
     summary = page(console, bucket, "/settings")
     assert "of their destination" in summary
     assert "allows public access" not in summary
@@ -131,7 +136,7 @@ def test_replication_to_public_bucket_needs_confirmation(console, s3, bucket):
 @pytest.mark.parametrize("days", [1, 90])
 def test_time_limit_with_shorter_rule_mentions_it(console, s3, bucket, days):
     set_rule(s3, bucket, NoncurrentVersionExpiration={"NoncurrentDays": days})
-    reply = send(console, bucket, "settings/deleted", do="keep", days="90")
+    reply = save(console, bucket, "versioning", do="keep", days="90")
     assert ("can remove them sooner" in reply) == (days == 1)
 
 
@@ -147,7 +152,7 @@ def test_delete_bucket_with_lock_warns_of_partial_deletion(console, s3, bucket):
 
 
 def test_replace_questions_with_versioning_promise_only_while_it_is_on(console, s3, bucket):
-    send(console, bucket, "settings/deleted", do="enable")
+    save(console, bucket, "versioning", do="enable")
     for key in ("a", "t/a"):
         s3.put_object(Bucket=bucket, Key=key)
     question = send(console, bucket, "moves", action="move", key="a", to=f"{bucket}/t/")

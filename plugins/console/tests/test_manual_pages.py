@@ -7,7 +7,6 @@ import re
 import httpx
 import pytest
 from bleepstore_console.manual.manual_pages import files, rendered
-from bleepstore_console.manual.moved_pages import MOVED
 
 from tests.support.accounts import SECOND
 
@@ -26,28 +25,6 @@ def test_picture_of_a_page_is_served(console):
 @pytest.mark.parametrize("name", ["docs/none.md", "manual_pages.py", "docs/%2e%2e/README.md", "docs", "%00"])
 def test_other_file_is_not_found(console, name):
     assert console.get(f"/manual/{name}").status_code == 404
-
-
-def test_old_addresses_redirect_to_existing_pages(console):
-    assert MOVED.keys() & files().keys() == set()
-    assert {new.partition("#")[0] for new in MOVED.values()} <= files().keys()
-    assert console.get("/manual/docs/backup.md").headers["location"] == "/manual/docs/operate/backup.md"
-    assert "<h1 id=" in console.get("/manual/docs/operate/backup.md").text
-    assert (
-        console.get("/manual/docs/alerts.md").headers["location"] == "/manual/docs/operate/status.md#alerts"
-    )
-
-
-def test_address_of_the_plugin_reference_redirects_to_the_page_that_says_how_to_build_it(console):
-    location = console.get("/manual/specs/plugin-reference.md").headers["location"]
-    assert location == "/manual/specs/plugin-api.md"
-    assert "<code>make docs</code>" in console.get(location).text
-
-
-@pytest.mark.full
-def test_sections_that_replace_old_pages_are_rendered_with_their_anchors():
-    sections = [new.split("#") for new in MOVED.values() if "#" in new]
-    assert [(page, anchor) for page, anchor in sections if f'id="{anchor}"' not in rendered(page).html] == []
 
 
 @pytest.mark.full

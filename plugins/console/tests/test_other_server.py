@@ -1,6 +1,5 @@
 """``bleepstore console --endpoint URL``."""
 
-import json
 import re
 import socket
 import subprocess
@@ -16,6 +15,7 @@ from tests.faults.backups.scheduled import backing_up, target_of
 from tests.support.accounts import FIRST
 from tests.support.emulators import aws, upstreams
 from tests.support.query_calls import connect
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
@@ -139,45 +139,37 @@ def test_upload_to_gateway_compares_parts_and_objects_by_content(tmp_path, sign_
 
 
 @pytest.mark.ci
-def test_earlier_release_has_all_settings_forms_and_checks_only_saved_policies(tmp_path):
-    server = ServerProcess(
-        tmp_path / "server", code=environment_of("d012972", tmp_path / "code"), forked=False
-    )
+def test_sign_in_names_the_version_of_a_server_that_is_too_old(tmp_path):
+    release_0_5 = environment_of("75fe60f", tmp_path / "code")
+    server = ServerProcess(tmp_path / "server", code=release_0_5, forked=False)
     try:
         with console_of(server.start().url) as client:
-            sign_in_with_bucket(client)
-            assert tabs(client) >= NEED_VERSIONS
-            assert "photos/snapshots" not in client.get("/buckets/photos").text
-            assert "does not take snapshots" in client.get("/buckets/photos/snapshots").text
-            assert client.get("/backups").status_code < 500
-            for tab in ("replication", "encryption", "website", "inventory", "access-log"):
-                assert 'name="do"' in client.get(f"/buckets/photos/settings/{tab}").text, tab
-            question = {"who": "anonymous", "action": "s3:GetObject", "resource": "photos/cat"}
-            statement = {
-                "Effect": "Allow",
-                "Principal": "*",
-                "Action": "s3:*",
-                "Resource": "arn:aws:s3:::photos/*",
-            }
-            draft = json.dumps({"Version": "2012-10-17", "Statement": [statement]})
-            answer = client.post("/buckets/photos/policy", data={**question, "document": draft}).text
-            assert "The answer uses the saved policies" in answer
+            keys = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
+            refusal = client.post("/sign-in", data=keys)
+            overview = client.get("/overview")
     finally:
         server.kill()
 
+    assert refusal.status_code == 502
+    assert "runs BleepStore 0.5.0" in refusal.text
+    assert overview.headers["location"].startswith("/sign-in")
 
-def test_release_0_5_shows_the_state_of_its_backups_and_no_form(tmp_path):
-    code = environment_of("75fe60f", tmp_path / "code")
+
+@pytest.mark.ci
+def test_pages_open_with_a_server_of_the_last_release(tmp_path):
+    code = environment_of(LAST_RELEASE, tmp_path / "code")
     with (
         backing_up(SavedStore(tmp_path / "store"), "1h", code=code) as server,
         console_of(server.url) as client,
     ):
         wait_for(lambda: target_of(server)["newest"])
         sign_in_with_bucket(client)
-        page = client.get("/backups").text
-    assert "Newest backup" in page
-    assert "a release after 0.5" in page
-    assert 'action="/backups/' not in page
+        for path in ("/overview", "/server", "/activity", "/users", "/buckets/photos"):
+            assert client.get(path).status_code == 200, path
+        assert "Newest backup" in client.get("/backups").text
+        assert tabs(client) >= NEED_VERSIONS
+        for tab in ("replication", "encryption", "website", "inventory", "access-log"):
+            assert 'name="do"' in client.get(f"/buckets/photos/settings/{tab}").text, tab
 
 
 @pytest.mark.system

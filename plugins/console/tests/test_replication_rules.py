@@ -6,6 +6,7 @@ import re
 import pytest
 from bleepstore_console.sections.replication_rules import ShownReplicationRule
 
+from tests.support.console_forms import send_settings
 from tests.support.replication import put_rules, replicating_server, versioned_bucket, wait_until_sent
 from tests.support.replication import rule as rule_for
 from tests.support.waiting import wait_for
@@ -40,7 +41,7 @@ def copy(s3, bucket):
 
 def test_bucket_without_rules_is_shown_as_not_copied(console, bucket):
     assert "Off A rule copies" in section(console, bucket)
-    assert console.post(f"/buckets/{bucket}/settings/replication").status_code == 400
+    assert send_settings(console, bucket, "replication").status_code == 400
 
 
 @pytest.mark.full

@@ -77,7 +77,7 @@ def test_object_with_same_size_and_date_but_no_checksum_needs_the_question(ask, 
 
 
 def test_parts_without_checksums_are_sent_again(ask, s3, bucket):
-    """Earlier releases began uploads without an algorithm."""
+    """An upload to another S3 server begins without an algorithm."""
     metadata = {"mtime": "1600000000.123", "file-size": str(len(CONTENT))}
     upload = s3.create_multipart_upload(Bucket=bucket, Key=FILE["key"], Metadata=metadata)["UploadId"]
     send_part(ask, upload, 3)

@@ -6,6 +6,8 @@ import re
 
 import pytest
 
+from tests.support.console_forms import send_settings
+
 
 def set_versioning(s3, bucket, status):
     s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": status})
@@ -62,7 +64,7 @@ def test_delete_by_user_who_cannot_restore_asks_first(sign_in_with, s3, bucket, 
 @pytest.mark.usefixtures("version")
 def test_promise_of_undo_names_shortest_expiry_that_applies(console, s3, bucket):
     assert "can expire" not in question(console, bucket)
-    console.post(f"/buckets/{bucket}/settings/deleted", data={"do": "keep", "days": "30"})
+    send_settings(console, bucket, "versioning", do="keep", days="30")
     assert "can expire after 30 days" in question(console, bucket)
     rules = [
         {

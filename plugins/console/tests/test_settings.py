@@ -12,6 +12,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST, Account
+from tests.support.console_forms import send_settings
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -33,7 +34,7 @@ def save(console, bucket):
     """``save(SECTION, FIELD=VALUE)``: sends a form, and returns the page that follows."""
 
     def save(section: str, expected: int = 200, **fields: object) -> str:
-        reply = console.post(f"/buckets/{bucket}/settings/{section}", data=fields, follow_redirects=True)
+        reply = send_settings(console, bucket, section, **fields)
         assert reply.status_code == expected, reply.text
         return reply.text
 
@@ -50,21 +51,21 @@ def test_public_read_is_turned_on_and_off_and_keeps_other_statements(s3, bucket,
     }
     s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [other]}))
     assert "Private" in page("policy")
-    assert "The policy lets anyone read objects" in save("readers", public="on")
+    assert "The policy lets anyone read objects" in save("policy", public="on")
     statements = json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])["Statement"]
     assert [statement["Action"] for statement in statements] == ["s3:*", "s3:GetObject"]
-    save("readers", public="off")
+    save("policy", public="off")
     assert json.loads(s3.get_bucket_policy(Bucket=bucket)["Policy"])["Statement"] == [other]
 
 
 def test_deleted_objects_are_kept_for_the_days_of_the_form(s3, bucket, page, save):
     assert "are not kept" in page("versioning")
-    assert "are kept for 12 days" in save("deleted", do="keep", days="12")
+    assert "are kept for 12 days" in save("versioning", do="keep", days="12")
     assert s3.get_bucket_versioning(Bucket=bucket)["Status"] == "Enabled"
-    assert "Days: enter a whole number" in save("deleted", 400, do="keep", days="many")
-    assert "versioning is suspended" in save("deleted", do="off")
-    assert "kept without a time limit" in save("deleted", do="enable")
-    assert "versioning is suspended" in save("deleted", do="suspend")
+    assert "Days: enter a whole number" in save("versioning", 400, do="keep", days="many")
+    assert "versioning is suspended" in save("versioning", do="off")
+    assert "kept without a time limit" in save("versioning", do="enable")
+    assert "versioning is suspended" in save("versioning", do="suspend")
 
 
 def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save):
@@ -74,10 +75,10 @@ def test_lifecycle_rule_is_checked_before_it_is_turned_on(s3, bucket, page, save
     assert "old &lt;logs&gt;" in text
     assert "deletes objects 5 days" in text
     assert "below logs/" in text
-    assert "Would remove nothing within 9 days" in page(days=9)
-    assert "Would delete 4 objects (20 B) within 9 days" in page(days=9, disabled=1)
+    assert "Would remove nothing within 9 days" in page("lifecycle", days=9)
+    assert "Would delete 4 objects (20 B) within 9 days" in page("lifecycle", days=9, disabled=1)
     save("lifecycle", do="enable", id="old <logs>")
-    assert "Would delete 4 objects (20 B) within 9 days" in page(days=9)
+    assert "Would delete 4 objects (20 B) within 9 days" in page("lifecycle", days=9)
     (rule,) = s3.get_bucket_lifecycle_configuration(Bucket=bucket)["Rules"]
     assert rule["Status"] == "Enabled"
     assert rule["Expiration"] == {"Days": 5}
@@ -134,10 +135,10 @@ def test_tags_are_replaced_and_rows_without_name_left_out(s3, bucket, save):
 
 
 def test_object_lock_is_turned_on_only_with_consent(s3, bucket, save):
-    save("deleted", do="enable")
-    assert "cannot be turned off again" in save("lock", 400)
-    assert "New objects are not locked automatically" in save("lock", understood="on")
-    assert "cannot be deleted for 2 years" in save("lock", mode="GOVERNANCE", unit="Years", time="2")
+    save("versioning", do="enable")
+    assert "cannot be turned off again" in save("object-lock", 400)
+    assert "New objects are not locked automatically" in save("object-lock", understood="on")
+    assert "cannot be deleted for 2 years" in save("object-lock", mode="GOVERNANCE", unit="Years", time="2")
     lock = s3.get_object_lock_configuration(Bucket=bucket)["ObjectLockConfiguration"]
     assert lock["Rule"]["DefaultRetention"] == {"Mode": "GOVERNANCE", "Years": 2}
 
@@ -145,7 +146,7 @@ def test_object_lock_is_turned_on_only_with_consent(s3, bucket, save):
 @pytest.mark.parametrize(
     ("section", "text", "shown"),
     [
-        ("readers", '{"Version": "2012-10-17", "Statement": []', "alert"),
+        ("policy", '{"Version": "2012-10-17", "Statement": []', "alert"),
         ("cors", "<CORSConfiguration><CORSRule/></CORSConfiguration>", "alert"),
     ],
 )
@@ -158,22 +159,22 @@ def test_refused_document_is_shown_again_with_the_error(save, section, text, sho
 def test_pasted_policy_can_have_a_byte_order_mark_but_no_trailing_comma(s3, bucket, save):
     statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject"}
     text = json.dumps({"Statement": [{**statement, "Resource": f"arn:aws:s3:::{bucket}/*"}]})
-    save("readers", document=f"\ufeff{text}\r\n")
+    save("policy", document=f"\ufeff{text}\r\n")
     assert s3.get_bucket_policy(Bucket=bucket)["Policy"] == text
     assert "line 2, column 12: remove the trailing comma" in save(
-        "readers", 400, document='{\r\n  "Id": "a",}'
+        "policy", 400, document='{\r\n  "Id": "a",}'
     )
 
 
 def test_document_is_edited_as_text(s3, bucket, page, save):
     s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
-    assert "&lt;Key&gt;a&lt;/Key&gt;" in page(edit="tags")
+    assert "&lt;Key&gt;a&lt;/Key&gt;" in page("tags", edit="tags")
     save("tags", document="<Tagging><TagSet><Tag><Key>c</Key><Value>d</Value></Tag></TagSet></Tagging>")
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == [{"Key": "c", "Value": "d"}]
 
 
 def test_bucket_is_deleted_only_if_its_name_is_entered(s3, bucket, console, save):
-    save("deleted", do="enable")
+    save("versioning", do="enable")
     s3.put_object(Bucket=bucket, Key="a", Body=b"")
     s3.delete_object(Bucket=bucket, Key="a")
     assert "to delete it, enter its name" in save("delete", 400, name="other", content="on")
@@ -196,14 +197,14 @@ def test_public_rights_of_acl_and_block_are_named_and_removed(s3, bucket, page, 
     )
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     assert "lets anyone list objects" in page("policy")
-    assert "lets anyone" not in save("readers", do="reset-acl")
-    save("readers", public="on")
+    assert "lets anyone" not in save("policy", do="reset-acl")
+    save("policy", public="on")
     s3.put_public_access_block(
         Bucket=bucket,
         PublicAccessBlockConfiguration={"RestrictPublicBuckets": True, "BlockPublicPolicy": False},
     )
     assert "the public access block overrides it" in page("policy")
-    assert "The policy lets anyone read objects" in save("readers", do="unblock")
+    assert "The policy lets anyone read objects" in save("policy", do="unblock")
 
 
 @pytest.mark.full
@@ -214,7 +215,7 @@ def test_user_is_offered_only_what_it_may_change(console, sign_in, bucket):
     visitor = sign_in(Account(*map(html.unescape, keys)))
     text = visitor.get(f"/buckets/{bucket}/settings").text
     assert 'id="quota"' not in text
-    assert 'id="tags"' in text
+    assert "/settings/tags" in text
     tabs = re.findall(f'<a href="(/buckets/{bucket}/settings/[^"?]+)"', text)
     assert len(tabs) > 8
     for tab in tabs:
@@ -259,7 +260,7 @@ def test_notification_shows_the_last_delivery(tmp_path, sign_in):
             accepted = "Last delivery just now: accepted"
             wait_for(lambda: accepted in console.get(path).text, lambda: console.get(path).text)
             (id,) = re.findall('name="id" value="([^"]+)"', text)
-            console.post(path, data={"do": "delete", "id": id})
+            send_settings(console, "images", "notifications", do="delete", id=id)
             assert "No rules" in console.get(path).text
         finally:
             server.kill()
@@ -280,16 +281,18 @@ def test_forms_of_disabled_features_show_the_refusal(tmp_path, sign_in):
             assert absent not in text
         assert console.get(f"{path}/lifecycle").headers["location"] == path
         assert "keep_deleted" not in console.get("/").text
-        console.post(f"{path}/deleted", data={"do": "enable"})
+        send_settings(console, "images", "versioning", do="enable")
         earlier = console.get("/buckets/images/at", params={"time": datetime.now(UTC).isoformat()}).text
         assert "No versions of that time" in earlier
         assert "/buckets/images/undo" not in earlier
         rule = {"do": "add", "arn": "arn:bleepstore:sqs::jobs:webhook", "event": ["s3:ObjectCreated:*"]}
         for section, form, feature in (
             ("lifecycle", {"do": "add", "id": "old", "days": "5"}, "lifecycle"),
-            ("deleted", {"do": "keep", "days": "5"}, "lifecycle"),
+            ("versioning", {"do": "keep", "days": "5"}, "lifecycle"),
             ("notifications", rule, "notifications"),
         ):
-            assert f"The feature {feature} is disabled" in console.post(f"{path}/{section}", data=form).text
+            assert (
+                f"The feature {feature} is disabled" in send_settings(console, "images", section, **form).text
+            )
     finally:
         server.stop()

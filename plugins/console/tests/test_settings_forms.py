@@ -67,19 +67,6 @@ def test_all_tabs_open_as_form_and_as_text(tabs):
             assert f'aria-current="page">{title}<' in tabs.open(title.lower().replace(" ", "-"), **query)
 
 
-@pytest.mark.parametrize(
-    ("old", "title"),
-    [
-        ("?edit=readers", "Policy"),
-        ("?saved=lock", "Object lock"),
-        ("?days=3", "Lifecycle"),
-        ("/readers", "Policy"),
-    ],
-)
-def test_old_address_opens_its_tab(console, bucket, old, title):
-    assert f'aria-current="page">{title}<' in console.get(f"/buckets/{bucket}/settings{old}").text
-
-
 def test_policy_tab_links_to_the_editor(tabs):
     (link,) = re.findall('href="([^"]+)">Edit the policy', tabs.open("policy"))
     assert "Check a request" in tabs.console.get(link).text
@@ -90,6 +77,16 @@ def test_user_sees_only_the_tabs_that_it_may_read(sign_in_with, bucket):
     page = user.get(f"/buckets/{bucket}/settings").text
     assert titles(page) == ["Summary", "Website", "Access log"]
     assert "<button" not in page.partition("<main")[2]
+
+
+def test_form_without_digest_saves_nothing(s3, console, bucket):
+    tags = [{"Key": "team", "Value": "a"}]
+    s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": tags})
+
+    reply = console.post(f"/buckets/{bucket}/settings/tags", data={"name": "mine", "value": "2"})
+
+    assert reply.status_code == 409
+    assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == tags
 
 
 def test_form_does_not_overwrite_a_later_change(s3, bucket, tabs):
@@ -112,6 +109,7 @@ def test_cors_form_keeps_the_other_parts_of_its_rule(s3, bucket, tabs):
     methods = ["DELETE", "GET", "HEAD", "POST", "PUT"]
     rule = {"ID": "mine", "AllowedHeaders": ["*"], "AllowedMethods": methods, "ExposeHeaders": ["x-a"]}
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [{**rule, "AllowedOrigins": ["*"]}]})
+    tabs.open("cors")
     tabs.send("cors", origins="https://a.example")
     assert s3.get_bucket_cors(Bucket=bucket)["CORSRules"] == [
         {**rule, "AllowedOrigins": ["https://a.example"]}
@@ -202,19 +200,24 @@ def test_inventory_is_added_run_edited_and_removed(s3, bucket, other, tabs):
 def test_access_log_form_keeps_the_format_of_keys(s3, bucket, other, tabs, sign_in_with):
     log = {"TargetBucket": other, "TargetPrefix": "a/", "TargetObjectKeyFormat": {"SimplePrefix": {}}}
     s3.put_bucket_logging(Bucket=bucket, BucketLoggingStatus={"LoggingEnabled": log})
+    tabs.open("access-log")
     assert f"Set to {other}/b/" in tabs.send("access-log", do="save", target=other, prefix="b/")
     assert s3.get_bucket_logging(Bucket=bucket)["LoggingEnabled"] == log | {"TargetPrefix": "b/"}
     assert "<strong>Off</strong>" in tabs.send("access-log", do="off")
     user = Tabs(sign_in_with({"*BucketLogging": bucket}), bucket)
+    user.open("access-log")
     assert "requires you to have s3:PutObject" in user.send("access-log", 400, do="save", target=other)
 
 
 @pytest.mark.full
 def test_website_is_turned_on_made_public_and_opened_by_its_link(server, s3, bucket, tabs):
+    tabs.open("website")
     page = tabs.send("website", do="save", index="index.html", error="404.html")
     assert "Not public" in page
     assert "The home page is missing" in page
     s3.put_object(Bucket=bucket, Key="index.html", Body=b"home")
+    button_form = re.search('<form(?:(?!<form).)*value="public"', page, re.DOTALL)[0]
+    assert 'name="seen"' in button_form
     page = tabs.send("website", do="public")
     (host,) = re.findall(r'href="http://([^"/]+\.localhost:\d+)/"', page)
     assert host == f"{bucket}.s3-website.localhost:{server.port}"

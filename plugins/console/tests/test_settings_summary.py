@@ -14,6 +14,7 @@ from bleepstore_console.sections.cached_reads import with_cached_reads
 from bleepstore_console.sections.store_facts import StoreFacts
 
 from tests.support.accounts import FIRST, SECOND
+from tests.support.console_forms import send_settings
 from tests.support.emulators import upstreams
 from tests.support.server import ServerProcess
 
@@ -33,7 +34,7 @@ def rows(console, bucket):
 
 
 def save(console, bucket, tab, **fields):
-    reply = console.post(f"/buckets/{bucket}/settings/{tab}", data=fields, follow_redirects=True)
+    reply = send_settings(console, bucket, tab, **fields)
     assert reply.status_code == 200, reply.text
     return words(reply.text)
 
@@ -191,10 +192,10 @@ def test_turning_time_limit_off_says_if_versioning_stays(console, bucket):
 
 def test_lock_names_the_versions_that_it_does_not_protect(console, bucket):
     save(console, bucket, "versioning", do="enable")
-    save(console, bucket, "lock", understood="on")
+    save(console, bucket, "object-lock", understood="on")
     assert rows(console, bucket)["Object lock"].startswith("No default retention")
-    assert "can still delete them" in save(console, bucket, "lock", mode="GOVERNANCE", time="1")
-    save(console, bucket, "lock", mode="COMPLIANCE", time="1")
+    assert "can still delete them" in save(console, bucket, "object-lock", mode="GOVERNANCE", time="1")
+    save(console, bucket, "object-lock", mode="COMPLIANCE", time="1")
     value = rows(console, bucket)["Object lock"]
     assert value.startswith("Compliance mode, 1 day ")
     assert "Existing versions might not be locked" in value

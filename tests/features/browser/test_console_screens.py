@@ -80,7 +80,7 @@ SCREENS = {
     "undo": Screen(PHOTOS + "/undo?time={earlier}", ".counts"),
     "settings": Screen(f"{PHOTOS}/settings/lifecycle", ".rules", "unfold()"),
     "settings of a new bucket": Screen("/buckets/plain/settings/delete", "#delete-name"),
-    "document": Screen(f"{PHOTOS}/settings?edit=lifecycle#lifecycle", "#document"),
+    "document": Screen(f"{PHOTOS}/settings/lifecycle?edit=lifecycle", "#document"),
     "notifications": Screen(f"{PHOTOS}/settings/notifications", ".rules", "unfold()"),
     "users": Screen("/users", ".pop[open]", "$('main .pop').open = true"),
     "user": Screen("/users?user=writer", ".panel details[open]", "unfold()"),

@@ -22,10 +22,10 @@ SCREENS = {
     "website": Screen(f"{SETTINGS}/website", ".website .badge.good"),
     "summary": Screen(SETTINGS, ".bucket-summary .is-public"),
     "summary of a new bucket": Screen("/buckets/plain/settings", ".bucket-summary"),
-    "versioning": Screen(f"{SETTINGS}#deleted", "#keep-days"),
+    "versioning": Screen(f"{SETTINGS}/versioning", "#keep-days"),
     "versioning off": Screen("/buckets/plain/settings/versioning", "#keep-days"),
     "quota in use": Screen("/buckets/archive/settings/quota", "meter", SAVE_QUOTA),
-    "old address of the policy": Screen(f"{SETTINGS}#readers", "section#readers"),
+    "policy": Screen(f"{SETTINGS}/policy", "section#readers"),
 }
 
 

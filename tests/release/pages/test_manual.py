@@ -119,7 +119,7 @@ def test_pages_and_headings_that_the_source_names_exist():
         (name(path), page, anchor)
         for pattern in SOURCES
         for path in ROOT.glob(pattern)
-        if path.suffix not in (".pyc", ".md") and path.name != "moved_pages.py" and path.is_file()
+        if path.suffix not in (".pyc", ".md") and path.is_file()
         if re.search(rb"\.md\b", content := path.read_bytes())
         for page, anchor in PAGE_NAME.findall(content.decode(errors="replace"))
     }

@@ -27,8 +27,6 @@ class ConsoleServer(ABC):
     """The name in titles."""
     is_bleepstore = True
     """Whether the server has the admin API and the other calls of BleepStore."""
-    checks_drafts = True
-    """Whether SimulatePrincipalPolicy uses a policy that is not saved. Earlier releases ignore it."""
     is_test_restore = False
     """Whether the store is known to be a test restore. Only administrators can learn that by HTTP."""
     has_local_keys = False
@@ -46,6 +44,10 @@ class ConsoleServer(ABC):
     async def serves_folder(self, client: Client) -> bool:
         """Whether the objects are the files of an ordinary folder."""
         return self.is_bleepstore and (await check_files(client)).serves_folder
+
+    async def version_fault(self, client: Client) -> str:
+        """Why the console cannot show a server of this version; or else empty."""
+        return ""
 
     @abstractmethod
     def transport(self, request: Request) -> Transport:

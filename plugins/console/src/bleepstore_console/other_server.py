@@ -6,8 +6,9 @@ import asyncio
 import socket
 from argparse import ArgumentParser, Namespace
 
-from bleepstore.client import ClientError, HttpTransport, Request, Transport
+from bleepstore.client import Client, ClientError, HttpTransport, Request, Transport
 from bleepstore.client.pages import serve_pages
+from bleepstore.client.server_version import version_fault
 from bleepstore.interprocess import system
 from bleepstore.settings import Settings
 from bleepstore.terminal import DONE, CommandFailed, print_result
@@ -81,6 +82,9 @@ class OtherServer(ConsoleServer):
         self.region = region
         self.is_bleepstore = is_bleepstore
         self.name = "BleepStore" if is_bleepstore else transport.host
+
+    async def version_fault(self, client: Client) -> str:
+        return await version_fault(client) if self.is_bleepstore else ""
 
     def transport(self, request: VisitorRequest) -> Transport:
         """All visitors share the same connections."""

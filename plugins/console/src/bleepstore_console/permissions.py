@@ -37,16 +37,6 @@ ALL = frozenset(
         "s3:UpdateObjectEncryption",
     )
 )
-UNCHECKED_EARLIER = {
-    "s3:DeleteBucketWebsite": "s3:PutBucketCORS",
-    "s3:DeleteObjectVersion": "s3:DeleteObject",
-    "s3:PutBucketLogging": "s3:PutBucketCORS",
-    "s3:PutBucketWebsite": "s3:PutBucketCORS",
-    "s3:PutEncryptionConfiguration": "s3:PutBucketCORS",
-    "s3:PutInventoryConfiguration": "s3:PutLifecycleConfiguration",
-    "s3:PutReplicationConfiguration": "s3:PutLifecycleConfiguration",
-}
-"""Actions that an earlier release does not report, each with a similar one from which it is guessed."""
 
 
 async def allowed_actions(
@@ -78,7 +68,4 @@ async def permissions_reply(client: Client, bucket: str, prefix: str) -> Any:
 
 async def _ask(client: Client, bucket: str, prefix: str) -> frozenset[str]:
     reply = await permissions_reply(client, bucket, prefix)
-    allowed = frozenset[str](reply["actions"])
-    if "refused" in reply:
-        return allowed
-    return allowed | {action for action, similar in UNCHECKED_EARLIER.items() if similar in allowed}
+    return frozenset(reply["actions"])

@@ -44,7 +44,7 @@ async def banner(client: Client, notes: dict[str, object]) -> Banner:
     try:
         status = await client.admin("GET", "status", cached="true")
     except ClientError as error:
-        if error.status not in (403, 404):  # 404: an earlier release
+        if error.status not in (403, 404):  # 404: without the plugin admin
             return Banner(fault=error.message)
         notes[MAY_SEE_PROBLEMS] = False
         return Banner()

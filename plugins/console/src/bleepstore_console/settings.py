@@ -85,9 +85,9 @@ async def _text_to_restore(visitor: Visitor, section: Section, form: FormData) -
 async def _check_unchanged(visitor: Visitor, section: Section, form: FormData) -> None:
     """Refuse a change if the setting has changed since the page was opened.
 
-    Forms of earlier releases have no digest. A new rule overwrites nothing, so it needs none.
+    A new rule overwrites nothing, so its form needs no digest.
     """
-    if "seen" not in form or text(form, "do") == "add":
+    if text(form, "do") == "add":
         return
     if text(form, "seen") != _digest(await section.stored(visitor.client, visitor.bucket)):
         message = (
@@ -119,7 +119,7 @@ async def show(
     ``problem``: why a setting was not changed. ``form``: the fields that the visitor sent for it.
     """
     bucket = visitor.bucket
-    requested = requested or _requested_tab(visitor)
+    requested = requested or visitor.request.path_params.get("section", "")
     wanted = section_of(requested)
     # The digest of a form and the state that it shows come from the same replies.
     client = with_cached_reads(visitor.client)
@@ -156,13 +156,6 @@ async def show(
         permissions=allowed,
         **values,
     )
-
-
-def _requested_tab(visitor: Visitor) -> str:
-    """The tab in the path, or the section that an address of an earlier release refers to."""
-    query = visitor.query
-    by_query = query.get("edit") or query.get("saved") or ("lifecycle" if "days" in query else "")
-    return str(visitor.request.path_params.get("section", by_query))
 
 
 async def _readable(visitor: Visitor, client: Client) -> dict[Section, str | None]:

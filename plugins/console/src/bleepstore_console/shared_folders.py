@@ -53,7 +53,7 @@ async def own_folders(
 ) -> OwnFolders | None:
     """Ask the server for the visitor's folders.
 
-    Returns ``None`` if the server does not answer the call, as in earlier releases. Pages work without it.
+    Returns ``None`` if the server lacks or refuses the call. Pages work without it.
     """
     with suppress_error(400, 403, 404, 500, 503):
         return await client.own_folders(bucket, prefix)

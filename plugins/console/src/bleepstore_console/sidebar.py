@@ -92,9 +92,8 @@ async def _may_administer(server: ConsoleServer, client: Client, notes: dict[str
 
 async def _learn_features(server: ConsoleServer, client: Client) -> None:
     node = await client.admin("GET", "server")
-    server.disabled_features = frozenset(node.get("disabled_features", ()))  # an earlier release has none
-    server.checks_drafts = "disabled_features" in node  # both came with the same release
-    if "encryption" in node and node["encryption"] is None:  # a gateway
+    server.disabled_features = frozenset(node["disabled_features"])
+    if node["encryption"] is None:  # a gateway
         server.disabled_features |= NEED_VERSIONS
 
 

@@ -36,18 +36,17 @@ async def show(visitor: Visitor) -> Response:
     node = await _node(visitor)
     status = await read_status(visitor.client, node, cached=run_age > STATUS_AGE)
     target, listed = backup_target(status), await _list(visitor, wait=0)
-    protection = status.get("protection") or {}
-    is_native = protection.get("copies", 1) is None  # an earlier release does not send `metadata_only`
+    protection = status["protection"]
     return await visitor.page(
         "backups/backups.html",
         target=target,
-        next_run=target and parsed_time(target.get("next_run")),
+        next_run=target and parsed_time(target["next_run"]),
         protection=protection_of(status, node),
         risks=await backup_risks(visitor, status, node),
         unlisted_problems=() if node else _backup_problems(status),
         is_trial=bool(status.get("trial")),
-        has_only_metadata=is_native or protection.get("metadata_only", False),
-        is_native=is_native,
+        has_only_metadata=protection["metadata_only"],
+        is_native=protection["copies"] is None,
         serves_folder="folder" in status,
         alerts=_alerts(status),
         run=run if run_age < RESULT_AGE else None,
@@ -76,10 +75,10 @@ async def _list(visitor: Visitor, wait: int | None) -> dict[str, Any]:
     """
     values: dict[str, Any] = {"access": "refused", "url": None, "listing": None, "backups": ()}
     with suppress_error(403):
-        reply: Json = {}
+        reply: Json | None = None
         with suppress_error(404):
             reply = await visitor.client.admin("GET", "backups", wait=wait)
-        if "listing" not in reply:  # a plugin for an earlier release can have this path
+        if reply is None:
             return values | {"access": "missing"}
         listing = shown_job(reply["listing"])
         rows = listing["result"]["backups"] if listing and listing["result"] else ()
@@ -118,10 +117,9 @@ async def _may_start(visitor: Visitor) -> bool:
     return False
 
 
-def _alerts(status: Json) -> Json | None:
-    """The state of the alerts for the template, or ``None`` if the server has an earlier release."""
-    if (alerts := status.get("alerts")) is None:
-        return None
+def _alerts(status: Json) -> Json:
+    """The state of the alerts for the template."""
+    alerts = status["alerts"]
     has_heartbeat_fault = any(problem["kind"] == "heartbeat-failing" for problem in status["problems"])
     return {**alerts, "time": parsed_time(alerts["last_sent"]), "has_heartbeat_fault": has_heartbeat_fault}
 

@@ -68,10 +68,7 @@ async def _may_restore(client: Client, bucket: str, name: str) -> bool | None:
         reply = await permissions_reply(client, bucket, name)
     except ClientError:
         return None
-    if RESTORE in reply["actions"]:
-        return True
-    # Earlier releases do not check this action.
-    return False if RESTORE in reply.get("refused", ()) else None
+    return RESTORE in reply["actions"]
 
 
 async def expiry_note(visitor: Visitor, bucket: str, names: Sequence[str]) -> str:

@@ -22,7 +22,6 @@ from bleepstore.client import ClientError
 from bleepstore.sqlite.system_files import is_desktop_file
 from starlette.responses import FileResponse, RedirectResponse, Response
 
-from bleepstore_console.manual.moved_pages import MOVED
 from bleepstore_console.static_files import TYPES
 from bleepstore_console.visitor import Visitor, screen
 
@@ -56,8 +55,6 @@ def files() -> Mapping[str, Path]:
 
 async def show(visitor: Visitor) -> Response:
     name = visitor.request.path_params["name"]
-    if name in MOVED:
-        return RedirectResponse(f"/manual/{MOVED[name]}", 303)
     if name not in files():
         raise ClientError(404, "NoSuchPage", "The manual has no such page.")
     if not name.endswith(".md"):

@@ -91,9 +91,6 @@ async def explain(
     arn = (resource or "*") if is_arn else f"arn:aws:s3:::{resource}"
     user = account.user(who) if account else None
     parameters, note = _with_draft(draft, account, user, arn) if draft else ({}, "")
-    if parameters and not visitor.server.checks_drafts:
-        parameters = {}
-        note = SAVED_ONLY
     result = await visitor.client.iam(
         "SimulatePrincipalPolicy",
         **{"ActionNames.member.1": action, "ResourceArns.member.1": arn},

@@ -155,7 +155,7 @@ async def change(client: Client, bucket: str, form: FormData) -> str:
 
 async def _server_keys(client: Client) -> ServerKeys | None:
     with suppress_error(*NO_ANSWER):
-        state = (await client.admin("GET", "server")).get("encryption")
+        state = (await client.admin("GET", "server"))["encryption"]
         if state is None:
             return None
         is_disk_encrypted = False

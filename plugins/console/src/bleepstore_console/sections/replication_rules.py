@@ -68,7 +68,7 @@ async def with_warnings(client: Client) -> list[ShownReplicationRule]:
     """The rules of all buckets that fail or lag. Empty if the visitor may not list them."""
     rules: list[ShownReplicationRule] = []
     after = ""
-    with suppress_error(403, 404, 501):  # 404: an older release; 501: the feature is not installed
+    with suppress_error(403, 404, 501):  # 404, 501: the feature is disabled or not installed
         while after is not None:
             page = await client.admin("GET", "replication", after=after)
             rules += (rule for rule in map(_rule, page["rules"]) if rule.warning)

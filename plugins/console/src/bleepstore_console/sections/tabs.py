@@ -33,7 +33,7 @@ class Section(NamedTuple):
     """A tab of the settings."""
 
     name: str
-    """The template is ``sections/NAME.html``. Addresses of earlier releases have this name."""
+    """The template is ``sections/NAME.html``."""
     title: str
     noun: str
     """The noun in messages such as "Saved the NOUN"."""
@@ -109,6 +109,5 @@ SECTIONS = (
 )
 
 
-def section_of(name: str) -> Section | None:
-    """The section with this name or tab."""
-    return next((section for section in SECTIONS if name in (section.name, section.tab)), None)
+def section_of(tab: str) -> Section | None:
+    return next((section for section in SECTIONS if section.tab == tab), None)

@@ -19,11 +19,9 @@ WAIT = 5
 """Seconds that a script of the page waits for new requests."""
 FILTERS = {"in": "bucket", "by": "user", "errors": "errors", "console": "console"}
 """Parameters of the server by those of the page. The frame of every page has a parameter ``bucket``."""
-WITHOUT_DETAILS = {
-    "AccessDenied": "Query and headers need the action bleepstore:TraceRequests.",
-    "InvalidArgument": "Query and headers need a server that is newer than 0.5.",
-}
-"""The sentence that replaces the details of requests, by the code with which a server refuses only them."""
+DENIED = "AccessDenied"
+WITHOUT_DETAILS = "Query and headers need the action bleepstore:TraceRequests."
+"""The sentence that replaces the details of requests."""
 
 
 def filters(visitor: Visitor) -> dict[str, str]:
@@ -36,7 +34,8 @@ async def recorded(visitor: Visitor, after: str, **query: Any) -> dict[str, Any]
     query |= {"console": 0} | {FILTERS[name]: text for name, text in filters(visitor).items()}
     answer = await _listed(visitor, after=after, limit=MAX_REQUESTS, **query)
     requests = [_row(_as_text(request)) async for request in in_turns(answer["requests"])]
-    return {**answer, "requests": requests[::-1], "without_details": WITHOUT_DETAILS.get(answer["refusal"])}
+    without_details = WITHOUT_DETAILS if answer["refusal"] else None
+    return {**answer, "requests": requests[::-1], "without_details": without_details}
 
 
 async def _listed(visitor: Visitor, **query: Any) -> dict[str, Any]:
@@ -44,20 +43,19 @@ async def _listed(visitor: Visitor, **query: Any) -> dict[str, Any]:
 
     Otherwise ``refusal`` is the error code. The script repeats it, so that its polls are not refused again.
     """
-    refusal = visitor.query.get("refusal", "")
-    if refusal not in WITHOUT_DETAILS:
+    if visitor.query.get("refusal") != DENIED:
         try:
             return {**await visitor.client.admin("GET", "requests", details=1, **query), "refusal": ""}
         except ClientError as error:
-            if (refusal := error.code) not in WITHOUT_DETAILS:
+            if error.code != DENIED:
                 raise
-    return {**await visitor.client.admin("GET", "requests", **query), "refusal": refusal}
+    return {**await visitor.client.admin("GET", "requests", **query), "refusal": DENIED}
 
 
 def _row(request: dict[str, Any]) -> dict[str, Any]:
     error_code = _error_code(request)
     # The console asks for settings that a bucket may not have.
-    is_probe = request["status"] == 404 and request.get("console")
+    is_probe = request["status"] == 404 and request["console"]
     is_not_modified = request["status"] == 304
     is_error = request["status"] >= 400 or bool(error_code)
     return {

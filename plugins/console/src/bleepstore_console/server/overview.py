@@ -60,7 +60,7 @@ async def show(visitor: Visitor) -> Response:
         nodes_in_service=nodes_in_service,
         disks=disks(node["storage"]["measures"], node["metadata"]["measures"]),
         protection=protection_of(status, node),
-        is_empty=(status.get("protection") or {}).get("empty"),
+        is_empty=bool(status) and status["protection"]["empty"],
         not_served=status.get("not_served"),
         served_place="cloud bucket" if "cloud" in status else "folder",
         knows_usage=bool(buckets) or await _may_list_usage(visitor),
@@ -111,7 +111,7 @@ async def _history(visitor: Visitor, span: str) -> tuple[History | None, str]:
     except ClientError as error:
         if error.code in SIGNED_OUT:
             raise
-        return None, "" if error.status in (403, 404) else error.message  # 404: an earlier release
+        return None, "" if error.status == 403 else error.message
 
 
 routes = [screen("/overview", show)]

@@ -53,33 +53,34 @@ async def last_status(client: Client, node: Json) -> Json:
 
 def protection_of(status: Json, node: Json) -> Protection:
     """Read the replies of GetStatus and GetServer. A refused reply is empty."""
-    reported = status.get("protection")
-    last_scrub = parsed_time(status.get("last_scrub"))
-    if reported is None:  # release 0.4 reports only the time
-        time = parsed_time(status.get("last_backup")) or _last_folder_backup(node)
-        return Protection(bool(status), "unknown", Backup(time) if time else None, None, last_scrub)
+    if not status:
+        time = _last_folder_backup(node)
+        backup = Backup(time) if time else None
+        return Protection(
+            is_known=False, copies="unknown", backup=backup, backup_elsewhere=None, last_scrub=None
+        )
 
+    reported = status["protection"]
     target_url = reported.get("target", {}).get("url")
     backup = _backup(reported["backup"], target_url)
     elsewhere = _backup(reported["backup_elsewhere"], target_url)
     return Protection(
         is_known=True,
-        copies=reported.get("copies_text") or str(reported["copies"] or "unknown"),
+        copies=reported["copies_text"],
         backup=backup,
         backup_elsewhere=None if elsewhere == backup else elsewhere,
-        last_scrub=last_scrub,
+        last_scrub=parsed_time(status["last_scrub"]),
     )
 
 
 def lacks_protection(status: Json) -> bool:
-    """Whether the server reports data that nothing protects. Release 0.4 does not report it."""
-    protection = status.get("protection") or {}
-    return status.get("protected") is False and not protection.get("empty")
+    """Whether the server reports data that nothing protects."""
+    return bool(status) and not status["protected"] and not status["protection"]["empty"]
 
 
 def backup_target(status: Json) -> Json | None:
     """The backups that the server makes, for the template."""
-    if (target := (status.get("protection") or {}).get("target")) is None:
+    if (target := status.get("protection", {}).get("target")) is None:
         return None
     newest, running, failure = (target[name] or {} for name in ("newest", "running", "failure"))
     return {
@@ -113,7 +114,7 @@ def _backup(backup: Json | None, target_url: str | None) -> Backup | None:
     if backup is None:
         return None
     place = backup["place"]
-    remarks = [backup.get("location", "disk unknown")]  # an earlier release does not send it
+    remarks = [backup["location"]]
     if backup["metadata_only"]:
         remarks.append("metadata only")
     if backup["ended"]:

@@ -54,18 +54,13 @@ def _value(settings: Json, name: str) -> Any:
 
 
 def _missing_protection(status: Json) -> Iterator[Risk]:
-    if not status or status.get("protected"):
-        return
-    protection = status.get("protection")
-    if protection is None:
-        yield Risk("This server is too old to report what protects the store.")
-    elif lacks_protection(status):
-        text = f"The store may not survive the loss of a disk: {protection['lack']}."
+    if lacks_protection(status):
+        text = f"The store may not survive the loss of a disk: {status['protection']['lack']}."
         yield Risk(text, "Protect the store", "operate/status.md#what-protects-the-store")
 
 
 def _root_key_not_in_backup(status: Json, node: Json, settings: Json) -> Iterator[Risk]:
-    protection = status.get("protection") or {}
+    protection = status.get("protection", {})
     backup = protection.get("backup_elsewhere") or protection.get("backup")
     root_key = (node.get("encryption") or {}).get("root_key")
     if not backup or not root_key:
@@ -80,13 +75,13 @@ def _root_key_not_in_backup(status: Json, node: Json, settings: Json) -> Iterato
 
 def _cluster_risks(status: Json) -> Iterator[Risk]:
     nodes = status.get("nodes", ())
-    zone_sizes = Counter(node["zone"] for node in nodes if node.get("zone"))
+    zone_sizes = Counter(node["zone"] for node in nodes if node["zone"])
     for zone, size in sorted(zone_sizes.items()):
         is_needed_for_majority = 1 < size < len(nodes) <= 2 * size
         if is_needed_for_majority:
             yield Risk(f"Zone {zone} has {size} of {len(nodes)} nodes, so its failure leaves no majority.")
 
-    copies = (status.get("protection") or {}).get("copies")
+    copies = status.get("protection", {}).get("copies")
     log_survives_two_failures = len(nodes) >= 5
     if log_survives_two_failures and copies in (1, 2):
         yield Risk("If two nodes fail, some files may be unreadable. Set storage.replicas to 3 on all nodes.")

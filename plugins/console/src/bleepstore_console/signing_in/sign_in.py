@@ -80,6 +80,8 @@ async def sign_in(request: Request) -> Response:
     if refusal and (refusal.status != 403 or "default" in form):  # a user of one bucket may not list all
         return page(request, refusal.message, refusal.status, access_key)
     client = server.client(request, *keys)
+    if fault := await server.version_fault(client):
+        return page(request, fault, 502, access_key)
     sessions: Sessions = request.app.state.sessions
     session = sessions.open(await _person(server, client), *keys, browser_secret(request))
     requested = request.query_params.get("next", "/")

@@ -1,13 +1,3 @@
-// Before the settings had tabs, an address named a section by its fragment, such as #quota.
-
-function openTabOfFragment() {
-  const link = document.getElementById(location.hash.slice(1));
-  if (link?.matches(".settings .tabs a")) location.replace(link.href);
-}
-
-openTabOfFragment();
-addEventListener("hashchange", openTabOfFragment);
-
 // On a narrow screen the tabs are one row, which scrolls to the open tab.
 function showOpenTab() {
   const tab = document.querySelector(".settings .tabs [aria-current]");
