@@ -109,7 +109,7 @@ class MoveGrowth:
 
     def _count(self, used: Usage, record: ObjectRecord, metadata: int, replaced: ObjectRecord | None) -> None:
         quota = self.quotas[used.bucket]
-        has_overhead = bool(used.overhead or not used.objects)  # stores of early releases do not count it
+        has_overhead = bool(used.overhead or not used.objects)  # counting it needs feature level 5
         objects = 1
         size = record.size + metadata * has_overhead
         if replaced is not None:
