@@ -158,7 +158,7 @@ class NodeStatus(HashableValue):
     storage_bytes: int | None = None
     """The capacity for objects: the size of their disks together. A missing disk does not count.
 
-    ``None`` in a gateway, and on a node of an earlier release.
+    ``None`` in a gateway.
     """
     storage_free_bytes: int | None = None
     """The free space on the disks for objects."""

@@ -6,6 +6,7 @@ from bleepstore.backups.recorded_runs import recorded_runs
 from tests.faults.backups.saved_store import SavedStore
 from tests.faults.backups.scheduled import runs_of, section_of, seq_of, target_of
 from tests.support.cluster.cluster_nodes import running
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.status_client import call, problems, status, wait_for_problem
 from tests.support.waiting import wait_for
@@ -58,9 +59,9 @@ def test_folder_that_each_node_has_for_itself_is_a_problem(tmp_path):
         assert "is a different folder on" in wait_for_problem(nodes[2], "backup-not-shared")["text"]
 
 
-def test_node_of_release_0_4_shows_backups_and_failures(tmp_path):
+def test_node_of_the_last_release_shows_backups_and_failures(tmp_path):
     store = SavedStore(tmp_path / "store")
-    code = environment_of("bc53116", tmp_path / "code")
+    code = environment_of(LAST_RELEASE, tmp_path / "code")
     objects = {f"photos/{number}": bytes([number]) * 100_000 for number in range(6)}
     with running(tmp_path, None, codes=[code] * 3) as nodes:
         *new, old = sorted(

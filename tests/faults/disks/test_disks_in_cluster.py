@@ -18,7 +18,6 @@ from tests.faults.disks.loop_disk import MB
 from tests.support.cluster.cluster_commands import PATIENCE, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import command
-from tests.support.releases.release_code import environment_of
 from tests.support.shell import environment
 from tests.support.status_client import problems
 from tests.support.stored_versions import client as impatient_client
@@ -136,21 +135,6 @@ def test_small_node_takes_three_times_its_size_and_later_gets_its_files(loop_dis
         read_all(second, sizes)
         assert "disk-full" not in kinds(small)
         assert [node.tracebacks for node in nodes] == [[]] * 3
-
-
-def test_full_node_of_an_earlier_release_is_passed_over(loop_disk, tmp_path):
-    """The files have a disk of their own, because that release lets them fill the disk of its metadata."""
-    loop_disk("node-1/data/objects", 16 * MB)
-    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
-        old, second, third = nodes
-        client(second).create_bucket(Bucket="bucket")
-        wait_until_green(second)
-        sizes = write(second, {f"key-{number}": MB for number in range(64)})
-        assert files_on(root_of(old))
-        wait_for(lambda: copies(*map(root_of, nodes)).keys() <= {2, 3}, "two copies of each file", PATIENCE)
-        read_all(old, sizes)
-        assert second.tracebacks == []
-        assert third.tracebacks == []
 
 
 def drain_root(node, disk):

@@ -27,7 +27,6 @@ from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run_command
 from tests.support.minio_admin import minio_admin
 from tests.support.query_calls import connect
-from tests.support.releases.release_code import environment_of
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 from tests.support.shell import environment
@@ -274,8 +273,8 @@ def test_disks_are_hidden_from_other_accounts_and_users(server, tmp_path):
         assert str(disk) not in refused.attempt("admin", "info", "--json", "s3").stdout
 
 
-def test_nodes_show_the_disks_of_others_next_to_release_0_3(tmp_path):
-    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+def test_nodes_show_the_disks_of_others(tmp_path):
+    with running(tmp_path, None) as nodes:
         _, new, other = nodes
         name = call(other, "GET", "server")["node"]
         disk = added(other, tmp_path / "second")

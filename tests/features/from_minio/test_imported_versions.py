@@ -15,7 +15,6 @@ from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run
 from tests.support.emulators import aws
 from tests.support.encryption import refused
-from tests.support.releases.release_code import environment_of
 from tests.support.replication import (
     exact_histories,
     put_rules,
@@ -201,8 +200,8 @@ def test_lifecycle_rule_with_a_tier_is_refused_with_the_cause(server):
     assert b"tiers" in answer.body
 
 
-def test_cluster_with_a_node_of_release_0_3_refuses_until_it_is_upgraded(volume, tmp_path):
-    with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")]) as nodes:
+def test_cluster_refuses_imported_versions_until_the_last_node_is_upgraded(volume, tmp_path):
+    with running(tmp_path, None, known_levels=[10]) as nodes:
         old, new = nodes[:2]
         output = Command(new, "import", then=[volume]).finish(2)
         assert "older release" in output, output
@@ -210,6 +209,6 @@ def test_cluster_with_a_node_of_release_0_3_refuses_until_it_is_upgraded(volume,
         with closing(Clients(old.port)) as s3:
             assert b"<Key>" not in s3.ask("GET", "/photos?versions").body
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         assert " 4 imported" in Command(new, "import", then=[volume]).finish()

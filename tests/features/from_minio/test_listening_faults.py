@@ -217,7 +217,7 @@ def test_watch_of_a_crashed_listener_is_deleted_after_its_bucket(tmp_path):
 
 @pytest.mark.system
 def test_cluster_sends_the_writes_of_all_nodes_once_the_last_one_is_upgraded(tmp_path):
-    with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")]) as nodes:
+    with running(tmp_path, None, known_levels=[10]) as nodes:
         old, new = nodes[:2]
         client(new).create_bucket(Bucket="bucket")
         with EventStream(new.url, "bucket") as stream:
@@ -226,7 +226,7 @@ def test_cluster_sends_the_writes_of_all_nodes_once_the_last_one_is_upgraded(tmp
         client(old).put_object(Bucket="bucket", Key="earlier")
         assert stored(new, LEVEL) < WATCH_LEVEL
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         with EventStream(new.url, "bucket") as first, EventStream(old.url, "bucket") as second:
             for number, node in enumerate(nodes):

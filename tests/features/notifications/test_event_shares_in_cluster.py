@@ -9,12 +9,10 @@ from bleepstore.metadata.event_commands import DROP_LEVEL
 
 from tests.support.accounts import SECOND
 from tests.support.cluster.cluster_nodes import client, running
-from tests.support.releases.release_code import environment_of
 from tests.support.replication import versioned_bucket
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
-RELEASE = "d012972"
 RULE = {"QueueArn": "arn:bleepstore:sqs::jobs:webhook", "Events": ["s3:ObjectRemoved:*"]}
 
 
@@ -31,7 +29,7 @@ def test_shares_begin_when_the_last_node_is_upgraded(tmp_path, webhook):
         "events": {"backlog": 10},
         "upkeep": {"interval": 1},
     }
-    with running(tmp_path, None, codes=[environment_of(RELEASE, tmp_path / "code")], **settings) as nodes:
+    with running(tmp_path, None, known_levels=[10], **settings) as nodes:
         old, new = nodes[:2]
         keys = {"aws_access_key_id": SECOND.access_key, "aws_secret_access_key": SECOND.secret_key}
         config = client(new).meta.config
@@ -56,7 +54,7 @@ def test_shares_begin_when_the_last_node_is_upgraded(tmp_path, webhook):
         flood_leaves({"noisy": 10})
         assert read(new, "SELECT feature_level FROM state") < [(DROP_LEVEL,)]
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         flood_leaves({"calm": 3, "noisy": 10})
         assert read(new, "SELECT feature_level FROM state") == [(DROP_LEVEL,)]

@@ -11,7 +11,6 @@ from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.emulators import aws
 from tests.support.emulators.faulty_http import Faults, listening
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
 BUCKET = {"Bucket": "photos"}
@@ -134,8 +133,9 @@ def test_waiting_events_keep_the_metadata_of_their_versions(server, consumer):
 @pytest.mark.system
 def test_cluster_records_clients_when_the_last_node_is_upgraded(tmp_path, consumer):
     targets = {"JOBS": {"type": "webhook", "url": consumer.endpoint, "format": "minio"}}
-    codes = [environment_of("d012972", tmp_path / "code")]
-    with running(tmp_path, None, codes=codes, notifications={"targets": targets}) as nodes:
+    with running(
+        tmp_path, None, known_levels=[CLIENT_LEVEL - 1], notifications={"targets": targets}
+    ) as nodes:
         old, new = nodes[:2]
         follow(client(new), ["s3:ObjectCreated:*"])
 
@@ -156,7 +156,7 @@ def test_cluster_records_clients_when_the_last_node_is_upgraded(tmp_path, consum
         assert record["userIdentity"] == record["s3"]["bucket"]["ownerIdentity"]
         assert level() < CLIENT_LEVEL
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_for(lambda: client(new).put_object(**BUCKET, Key="use") and level() == CLIENT_LEVEL, "level")
         record = record_of("upgraded")

@@ -6,7 +6,6 @@ import pytest
 
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.emulators.faulty_http import Faults, error_of, listening
-from tests.support.releases.release_code import environment_of
 from tests.support.replication import put_rules, rule, versioned_bucket
 from tests.support.waiting import wait_for
 
@@ -18,9 +17,7 @@ DENY = {"Effect": "Deny", "Principal": {"Service": "s3.amazonaws.com"}, "Action"
 def test_reason_appears_when_the_last_node_is_upgraded(tmp_path):
     with listening(Faults(lambda request: error_of(200))) as hook:
         settings = {"notifications": {"targets": {"hook": {"type": "webhook", "url": hook.endpoint}}}}
-        # The first node by name runs the senders, and that must be a new one.
-        code = {**environment_of("d012972", tmp_path / "code"), "BLEEPSTORE_CLUSTER_NODE_ID": "zzz"}
-        with running(tmp_path, None, codes=[code], **settings) as nodes:
+        with running(tmp_path, None, known_levels=[10], **settings) as nodes:
             old = nodes[0]
             s3 = client(nodes[1])
 
@@ -46,7 +43,7 @@ def test_reason_appears_when_the_last_node_is_upgraded(tmp_path):
             assert "replicationEventData" not in failure("mixed")
             assert old.tracebacks == []
             old.stop()
-            old.code = {}
+            old.known_level = None
             old.start()
             assert failure("upgraded")["replicationEventData"]["failureReason"] == "DstPutObjectNotPermitted"
             assert [node.tracebacks for node in nodes] == [[], [], []]

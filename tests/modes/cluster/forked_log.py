@@ -7,7 +7,7 @@ older image of its disk, and continues with C. Then A returns, and then D.
 from __future__ import annotations
 
 import shutil
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -36,9 +36,9 @@ def keys_of(node: Node) -> list[str]:
 
 
 @contextmanager
-def forked_cluster(folder: Path, codes: Sequence[Mapping[str, str]] = ()) -> Iterator[list[Node]]:
+def forked_cluster(folder: Path) -> Iterator[list[Node]]:
     """A, B, C and D. Only B and C run. They have :data:`KEPT`, and only A has :data:`LOST`."""
-    with running(folder, None, count=4, codes=codes) as nodes:
+    with running(folder, None, count=4) as nodes:
         client(nodes[0]).create_bucket(Bucket="bucket")
         wait_for(lambda: len((nodes[0].status().get("log") or {}).get("members", ())) == 3, "log", TIMEOUT)
         keepers = nodes[0].status()["log"]["members"]

@@ -31,7 +31,6 @@ from tests.modes.cluster.shortened_log import (
 )
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.cluster.postgres_process import PostgresProcess
-from tests.support.releases.release_code import environment_of
 from tests.support.status_client import wait_until_resolved
 from tests.support.waiting import wait_for
 from tests.support.wire.signed_wire import Wire
@@ -166,25 +165,6 @@ def test_forced_command_replaces_a_log_without_a_leader(tmp_path: Path) -> None:
         assert "use --force" in text, text
         code, text = restart_log(nodes[0], "--force")
         assert code == 0, text
-        check_all_writes(nodes)
-
-
-def test_command_names_the_node_of_an_earlier_release(tmp_path: Path) -> None:
-    with damaged_cluster(tmp_path, "cut") as named:
-        intact, damaged, behind = nodes = list(named.values())
-        intact.code = environment_of("d012972", tmp_path / "code")
-        for node in nodes:
-            (node.data / "metadata.db-name").unlink()  # that release cannot join a log that has a name
-        start(damaged, behind)
-        wait_for_result((damaged, behind))
-        start(intact)
-        code, text = restart_log(behind)
-        assert code == 2, text
-        assert "running this release" in text, text
-        intact.stop()
-        intact.code = {}
-        start(intact)
-        recover(nodes)
         check_all_writes(nodes)
 
 

@@ -1,4 +1,4 @@
-"""A default storage class waits for the last node of release 0.5, which would ignore it."""
+"""A default storage class waits until all nodes know its feature level."""
 
 import json
 
@@ -9,7 +9,6 @@ from tests.support.cluster.cluster_commands import PATIENCE
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.default_classes import TIERING, classes, default_of, set_default
 from tests.support.encryption import refused
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
@@ -30,8 +29,8 @@ def is_set(s3):
     return True
 
 
-def test_default_and_its_actions_are_refused_until_the_node_of_release_0_5_is_upgraded(tmp_path):
-    with running(tmp_path, None, codes=[environment_of("75fe60f", tmp_path / "code")]) as nodes:
+def test_default_and_its_actions_are_refused_until_the_last_node_is_upgraded(tmp_path):
+    with running(tmp_path, None, known_levels=[18]) as nodes:
         old = nodes[0]
         s3 = client(nodes[1])
         s3.create_bucket(Bucket="photos")
@@ -45,7 +44,7 @@ def test_default_and_its_actions_are_refused_until_the_node_of_release_0_5_is_up
         assert all(node.rows("SELECT feature_level FROM state")[0][0] < 19 for node in nodes)
 
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_for(lambda: is_set(s3), "the agreement on the feature level", PATIENCE)
         for number, node in enumerate(nodes):

@@ -1,11 +1,10 @@
-"""All nodes get the dialect that one of them is configured with, but not beside an older release."""
+"""All nodes get the dialect that one of them is configured with, once all know its feature level."""
 
 import pytest
 
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, wait_for_kind
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.encryption import refused
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.status_client import call, problems, wait_until_resolved
 from tests.support.waiting import wait_for
@@ -19,7 +18,7 @@ def dialects(nodes):
 
 def restart(node, **sections):
     node.stop()
-    node.code = {}
+    node.known_level = None
     server = {**node.settings.get("server", {}), **sections.pop("server", {})}
     node.settings = {**node.settings, "server": server, **sections}
     node.start()
@@ -30,7 +29,7 @@ def wait_for_cause(node, text):
 
 
 def test_dialect_waits_for_the_last_upgrade_and_for_keys_with_a_leading_slash(tmp_path):
-    with running(tmp_path, None, codes=[environment_of("bc53116", tmp_path / "code")] * 3) as nodes:
+    with running(tmp_path, None, known_levels=[16] * 3) as nodes:
         client(nodes[0]).create_bucket(Bucket="bucket")
         restart(nodes[1])
         restart(nodes[0], server={"dialect": "minio"})

@@ -9,7 +9,6 @@ import pytest
 
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -72,16 +71,11 @@ def test_nodes_with_several_workers_pass_after_all_were_restarted(tmp_path):
                 run("health", node.url, "--files", "--wait", PATIENCE)
 
 
-@pytest.mark.parametrize("release", [None, "bc53116"])
-def test_single_server_and_release_0_4_pass_the_probe(tmp_path, release):
-    code = environment_of(release, tmp_path / "code") if release else {}
-    server = ServerProcess(tmp_path, code=code).start()
+def test_single_server_passes_the_probe(tmp_path):
+    server = ServerProcess(tmp_path).start()
     try:
         assert probe(server).status_code == 200
-        if release:
-            assert "does not report its files" in run("health", server.url, "--files", status=1)
-        else:
-            assert "with all its files" in run("health", server.url, "--files")
-            assert probe(server, "?files=please").status_code == 400
+        assert "with all its files" in run("health", server.url, "--files")
+        assert probe(server, "?files=please").status_code == 400
     finally:
         server.kill()

@@ -5,10 +5,12 @@ from collections import Counter
 
 import pytest
 
+from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.test_two_of_five_down import FILES, SIZE, fill
 from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
+from tests.support.cluster.first_starts import configure, start_together
 from tests.support.releases.release_code import environment_of
 from tests.support.status_client import status
 from tests.support.waiting import wait_for
@@ -58,11 +60,16 @@ def test_objects_survive_a_second_failure_after_healing(tmp_path):
 
 def test_healing_waits_until_all_members_have_run_this_release(tmp_path):
     code = environment_of("8492c8f", tmp_path / "code")
-    short = {"heal_after": "2s"}
-    with running(tmp_path, None, cluster=FILES, codes=[code], sites=[{}, short, short]) as (old, *others):
-        wait_until_green(others[0])
+    with running(tmp_path, None, cluster=FILES, codes=[code] * 3) as (old, *others):
+        wait_for(lambda: are_whole([old, *others]), "nodes in service")
         keys = fill(old, 20)
-        old.stop()
+        wait_for(lambda: copies([old, *others]) == [2] * len(keys), "two copies of each file")
+        for node in (old, *others):
+            node.stop()
+        for node in others:
+            node.code = {}
+        configure(others, heal_after="2s")
+        start_together(others)
         assert node_id(old) in wait_for_kind(others[0], "healing-stopped")["text"]
         assert min(copies(others)) == 1
 

@@ -12,7 +12,6 @@ from botocore.exceptions import ClientError
 from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.jobs import ACCOUNT, ROLE, arn, control_client, generated
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -79,7 +78,7 @@ def test_job_continues_on_another_node_and_copies_each_object_once(tmp_path: Pat
 def test_job_that_adds_tags_is_refused_until_the_last_node_is_upgraded(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("BLEEPSTORE_AUTH_ACCESS_KEY", FIRST.access_key)
     monkeypatch.setenv("BLEEPSTORE_AUTH_SECRET_KEY", FIRST.secret_key)
-    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+    with running(tmp_path, None, known_levels=[10]) as nodes:
         old, new = nodes[:2]
         s3 = client(new)
         s3.create_bucket(Bucket="photos")
@@ -89,7 +88,7 @@ def test_job_that_adds_tags_is_refused_until_the_last_node_is_upgraded(tmp_path,
         assert "has an older release" in capsys.readouterr().err
         assert not control_client(old).list_jobs(AccountId=ACCOUNT).get("Jobs")
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_for(lambda: main(command) == 0, "job")
         tags = client(old).get_object_tagging(Bucket="photos", Key="a")["TagSet"]

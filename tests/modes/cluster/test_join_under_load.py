@@ -17,7 +17,6 @@ import pytest
 from tests.support.cluster import slow_join
 from tests.support.cluster.cluster_nodes import PORT, Node, client
 from tests.support.cluster.postgres_process import PostgresProcess
-from tests.support.releases.release_code import environment_of
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
@@ -29,7 +28,7 @@ COPIED = "copied the metadata of"
 
 
 @contextmanager
-def cluster(directory: Path, founders: int, first_code: Any = None, **settings: Any) -> Iterator[list[Node]]:
+def cluster(directory: Path, founders: int, **settings: Any) -> Iterator[list[Node]]:
     """Running nodes, and a last one that has never started. The first one truncates the log."""
     network = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
     peers = [f"{network}.{number}:{PORT}" for number in range(1, founders + 1)]
@@ -41,7 +40,6 @@ def cluster(directory: Path, founders: int, first_code: Any = None, **settings: 
         node.prelude += slow_join.prelude(node.directory)
         node.workers = 1
         nodes.append(node)
-    nodes[0].code = first_code or {}
     try:
         for node in nodes[:-1]:
             node.launch()
@@ -209,15 +207,3 @@ def test_member_returns_under_load_with_old_damaged_or_lost_database(
             with checking:
                 overrun_log(first, keys)
             check_joined(member, keys, copies=1)
-
-
-@pytest.mark.full
-def test_release_0_6_does_not_truncate_entries_that_a_joining_node_needs(tmp_path: Path) -> None:
-    release = environment_of("8492c8f", tmp_path / "code")
-    with cluster(tmp_path, 2, release) as (_, second, new), load(second) as keys:
-        wait_for_truncation(second)
-        checking = Gate("check", new)
-        launch_until(checking, new, second)
-        with checking:
-            overrun_log(second, keys, heartbeats=25)  # that node syncs and truncates every 10 seconds
-        check_joined(new, keys, copies=1)

@@ -12,7 +12,6 @@ from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.dated_certificates import write_certificate
 from tests.support.encryption import key_file
-from tests.support.releases.release_code import environment_of
 from tests.support.status_client import problems, status, wait_for_problem, wait_until_resolved
 from tests.support.stored_versions import Command
 from tests.support.waiting import wait_for
@@ -145,18 +144,6 @@ def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
     copy_key(first, third)
     wait_until_resolved(first)
     check_reads_and_writes(nodes)
-
-
-def test_rotate_names_a_node_of_an_earlier_release_and_goes_on(tmp_path):
-    with cluster(tmp_path, codes=[environment_of("d012972", tmp_path / "release")]) as nodes:
-        old, new, other = nodes
-        wait_for(lambda: len(new.status().get("nodes", ())) == 3, "three members")
-        add_key(new)
-        copy_key(new, old, other)
-        output = Command(new, "key", "rotate").finish()
-        assert "cannot be checked" in output
-        assert f"new root key: {name_of(old)}\n" in output
-        check_reads_and_writes(nodes)
 
 
 @pytest.mark.full

@@ -1,4 +1,4 @@
-"""MinIO's admin API on the nodes of a cluster, also next to a node of release 0.3."""
+"""MinIO's admin API on the nodes of a cluster."""
 
 import json
 
@@ -9,7 +9,6 @@ from tests.support.cluster.cluster_commands import wait_until_green
 from tests.support.cluster.cluster_nodes import running
 from tests.support.minio_admin import admin_error, minio_admin
 from tests.support.query_calls import KeyPair, connect, outcome
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -27,7 +26,7 @@ def may_list(node, pair):
 
 def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_path):
     settings = {"console": {"enabled": False}, "auth": {"key_file": "users.key"}}
-    with running(tmp_path, None, **settings, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+    with running(tmp_path, None, **settings, known_levels=[10]) as nodes:
         old, new, other = nodes
         for node in nodes:
             (node.directory / "users.key").write_text("the key that protects the secret keys of users\n")
@@ -45,7 +44,7 @@ def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_pat
         wait_for(lambda: connect(old.url, "iam", FIRST).list_groups()["Groups"], "the group on the old node")
 
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_until_green(new)
         root.user_add("ann", ANN.secret_key)

@@ -23,11 +23,12 @@ from tests.support.cluster.first_starts import (
     write_objects,
 )
 from tests.support.commands import run
+from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 
 pytestmark = pytest.mark.system
 
-RELEASE = "cca0934"
+WITHOUT_LOG_NAMES = "cca0934"
 
 
 def full(*row):
@@ -47,7 +48,7 @@ def found_and_stop(members):
 
 @pytest.mark.parametrize(
     ("discovery", "founder"),
-    [("dns", "current"), ("dns", RELEASE), full("gossip", "current"), full("static", "current")],
+    [("dns", "current"), ("dns", WITHOUT_LOG_NAMES), full("gossip", "current"), full("static", "current")],
 )
 def test_members_return_beside_an_empty_store_and_keep_serving(tmp_path, discovery, founder):
     with stopped_nodes(tmp_path, 6, discovery=discovery) as nodes:
@@ -119,7 +120,7 @@ def test_nodes_that_know_one_peer_found_one_store_by_gossip(tmp_path, peers):
 @pytest.mark.parametrize("discovery", ["static", "dns"])
 def test_nodes_found_one_store_with_a_node_of_the_last_release(tmp_path, discovery):
     with stopped_nodes(tmp_path, discovery=discovery) as nodes:
-        nodes[0].code = environment_of(RELEASE, tmp_path / "code")
+        nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
         start_together(nodes)
         write_objects(client(nodes[0]))
         check_objects(nodes)
@@ -159,12 +160,10 @@ LogWriter.joined = join_late
 
 
 @pytest.mark.full
-def test_cluster_without_the_name_of_its_log_can_be_downgraded_node_by_node(tmp_path):
+def test_node_of_a_new_cluster_goes_back_to_the_last_release(tmp_path):
     with stopped_nodes(tmp_path) as nodes:
         found_and_stop(nodes)
-        for node in nodes:
-            (node.data / "metadata.db-name").unlink()
-        nodes[0].code = environment_of(RELEASE, tmp_path / "code")
+        nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
         start_together(nodes)
         write_objects(client(nodes[0]), "later")
         check_objects(nodes)

@@ -7,14 +7,13 @@ import pytest
 
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run, run_command
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_small_object_is_mended_on_all_nodes_after_the_last_one_is_upgraded(tmp_path):
-    with running(tmp_path, None, codes=[environment_of("75fe60f", tmp_path / "code")]) as nodes:
+    with running(tmp_path, None, known_levels=[18]) as nodes:
         old, new = nodes[:2]
         client(new).create_bucket(Bucket="photos")
         client(new).put_object(Bucket="photos", Key="a", Body=b"small")
@@ -31,7 +30,7 @@ def test_small_object_is_mended_on_all_nodes_after_the_last_one_is_upgraded(tmp_
         assert all(node.rows("SELECT feature_level FROM state")[0][0] < 20 for node in nodes)
 
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_for(lambda: run_command("restore", *words, "--missing").returncode == 0, "the mending", PATIENCE)
         for node in nodes:

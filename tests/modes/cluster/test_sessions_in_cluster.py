@@ -1,4 +1,4 @@
-"""Sessions and chosen keys on all nodes of a cluster, also next to a node of release 0.3."""
+"""Sessions and chosen keys on all nodes of a cluster."""
 
 import shutil
 from contextlib import contextmanager
@@ -33,15 +33,11 @@ from tests.support.kinds_of_keys import (
 )
 from tests.support.query_calls import add_access_key, connect, request_session
 from tests.support.releases.archives import feature_level_of
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.status_client import wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
-
-RELEASE = "d012972"
-LEVEL_OF_RELEASE = 10
 
 
 @contextmanager
@@ -147,7 +143,7 @@ def test_exported_store_has_the_keys_but_not_the_sessions(nodes, keys, tmp_path)
 
 
 def test_newer_keys_are_refused_until_the_last_node_is_upgraded(tmp_path):
-    with cluster(tmp_path, codes=[environment_of(RELEASE, tmp_path / "code")]) as nodes:
+    with cluster(tmp_path, known_levels=[KEY_LEVEL - 1]) as nodes:
         old, new, other = nodes
         write_key_files(nodes)
         user = create_user(new.url)
@@ -161,14 +157,12 @@ def test_newer_keys_are_refused_until_the_last_node_is_upgraded(tmp_path):
         wait_until_applied(nodes)
         assert len(iam.list_access_keys(UserName=user.user)["AccessKeyMetadata"]) == 3
         assert {reads(node.url, pair) for node in nodes for pair in keys} == {ALL}
-        assert reads(new.url, session) == NARROWED
-        assert reads(other.url, session) == NARROWED
-        assert "" not in reads(old.url, session)
+        assert {reads(node.url, session) for node in nodes} == {NARROWED}
         wait_for(lambda: len({node.tables()["iam"] for node in nodes}) == 1, "equal users")
-        assert max(levels(nodes)) <= LEVEL_OF_RELEASE
+        assert max(levels(nodes)) < KEY_LEVEL
 
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_until_green(new)
         limited = add_access_key(new.url, FIRST, UserName=user.user, **NEWER_FIELDS)

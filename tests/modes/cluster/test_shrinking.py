@@ -18,8 +18,6 @@ from bleepstore_metadata_raft.cli import cluster_client, remove
 from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
-from tests.support.releases.release_code import environment_of
-from tests.support.status_client import wait_until_resolved
 from tests.support.stored_versions import client as impatient_client
 from tests.support.waiting import wait_for
 
@@ -169,22 +167,3 @@ def test_last_copies_are_removed_only_by_force_and_return_with_their_node(tmp_pa
         third.start()
         wait_until_green(first)
         read_all(first, keys)
-
-
-@pytest.mark.ci
-def test_cluster_with_an_earlier_release_is_green_checks_last_copies_and_refuses_drain(
-    tmp_path: Path,
-) -> None:
-    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
-        old, second, third = nodes
-        keys = fill(nodes, 24)
-        wait_until_green(second)
-        wait_until_resolved(second)
-        code, text = cluster(second, "drain", node_id(third))
-        assert code == 2, text
-        assert f"{node_id(old)}: runs a release" in text, text
-        assert "cannot drain" in text, text
-        third.kill()
-        assert "can check" not in succeed(second, "remove", node_id(third))
-        wait_for(lambda: len(safe_files([old, second])) >= len(keys), "second copies")
-        read_all(old, keys)

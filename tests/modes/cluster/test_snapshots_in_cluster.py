@@ -18,13 +18,12 @@ from tests.support.changing_buckets import (
 )
 from tests.support.cluster.cluster_commands import PATIENCE, node_id, wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
 ROWS = {"buckets", "current", "blobs", "segments", "parts", "bucket_copies", "copied_keys"}
-"""The tables that are compared, if the release of the first node has them."""
+"""The tables that are compared."""
 
 
 def begin_when_agreed(node, kind, name):
@@ -43,7 +42,7 @@ def begin_when_agreed(node, kind, name):
 def wait_until_alike(nodes):
     def are_alike():
         first, *others = (node.tables() for node in nodes)
-        return all(first[name] == other[name] for name in first.keys() & ROWS for other in others)
+        return all(first[name] == other[name] for name in ROWS for other in others)
 
     wait_for(are_alike, "equal rows", PATIENCE)
 
@@ -74,8 +73,8 @@ def test_copies_are_exact_on_all_nodes_after_one_was_killed(tmp_path, lost):
         assert [node.tracebacks for node in nodes] == [[]] * 3
 
 
-def test_copies_are_refused_until_the_node_of_release_0_4_is_upgraded(tmp_path):
-    with running(tmp_path, None, codes=[environment_of("bc53116", tmp_path / "code")]) as nodes:
+def test_copies_are_refused_until_the_last_node_is_upgraded(tmp_path):
+    with running(tmp_path, None, known_levels=[16]) as nodes:
         old = nodes[0]
         s3 = client(nodes[1])
         objects = fill(s3)
@@ -90,7 +89,7 @@ def test_copies_are_refused_until_the_node_of_release_0_4_is_upgraded(tmp_path):
         assert all(node.rows("SELECT feature_level FROM state")[0][0] < 18 for node in nodes)
 
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         begin_when_agreed(nodes[1], "snapshots", "monday")
         wait_until_copied(old, 1)

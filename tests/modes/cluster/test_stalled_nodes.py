@@ -11,23 +11,18 @@ from signal import SIGCONT, SIGSTOP
 import pytest
 
 from tests.support.cluster.cluster_nodes import Node, running
-from tests.support.releases.release_code import environment_of
 from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import S3Client
 
 pytestmark = pytest.mark.system
 
 LONG_PROBATION = """
-try:
-    from bleepstore_metadata_raft.membership import in_service
-except ImportError:  # an earlier release
-    from bleepstore_metadata_raft import in_service
+from bleepstore_metadata_raft.membership import in_service
 in_service.PROBATION = (3_600_000, 3_600_000)
 """
 """A prelude. One stall has the effect of many, and a write that waits for the probation never succeeds."""
 SMALL = b"small"
 FILE = b"file" * 100_000
-LAST_WITH_LONG_PAUSES = "8492c8f"
 
 
 def put(node: Node, target: str, body: bytes = b"") -> None:
@@ -83,20 +78,4 @@ def test_writes_resume_through_every_node_after_stalls(tmp_path: Path) -> None:
         with stalled([second], first):
             wait_for(lambda: is_ready(third), "the return of the node that is needed now")
         write_through(nodes)
-        assert not any(node.tracebacks for node in nodes)
-
-
-def test_node_of_release_0_6_applies_the_writes_of_a_node_out_of_service(tmp_path: Path) -> None:
-    code = environment_of(LAST_WITH_LONG_PAUSES, tmp_path / "code")
-    with running(tmp_path, None, prelude=LONG_PROBATION, codes=[code] * 2) as nodes:
-        first, second, upgraded = nodes
-        put(first, "/stalls")
-        wait_for(lambda: in_service(first) == 3, "all nodes in service")
-        with stalled([upgraded], first):
-            pass
-        write_through(nodes)
-        assert in_service(first) == 2
-        with stalled([second], first):
-            write_through([first, upgraded])
-        wait_for(lambda: first.tables() == second.tables() == upgraded.tables(), "equal tables")
         assert not any(node.tracebacks for node in nodes)

@@ -40,10 +40,10 @@ def list_peers_by_address(hosts):
         host.cluster["peers"] = [f"{other.ip}:{PORT}" for other in hosts if other is not host]
 
 
-def upgrade(host):
-    assert host.stop() == 0
-    host.code = {}
-    host.start()
+def stop_and_upgrade(hosts):
+    for host in hosts:
+        assert host.stop() == 0
+        host.code = {}
 
 
 def is_ready(host):
@@ -90,17 +90,19 @@ def orders(count, *in_ci):
 
 
 @pytest.mark.parametrize("order", [*orders(3, (1, 2, 3), (3, 2, 1)), *orders(2, (1, 2), (2, 1))])
-def test_store_with_one_log_is_upgraded_in_any_order(tmp_path, release_0_6, order):
+def test_store_with_one_log_is_started_in_any_order_after_the_upgrade(tmp_path, release_0_6, order):
     with named_hosts(tmp_path, len(order)) as hosts:
         list_peers_by_address(hosts)
         start_with(release_0_6, hosts)
         hosts[0].call("create_bucket", Bucket="bucket")
         bodies = write_objects(hosts[0], "bucket", "before")
+        stop_and_upgrade(hosts)
         for number in order:
-            upgrade(hosts[number - 1])
-            wait_for_one_store(hosts, log_copies=1)
-            bodies |= write_objects(hosts[number - 1], "bucket", f"after-{number}")
-            check_objects(hosts, "bucket", bodies)
+            hosts[number - 1].start()
+        wait_for_one_store(hosts, log_copies=1)
+        for host in hosts:
+            bodies |= write_objects(host, "bucket", f"after-{host.name}")
+        check_objects(hosts, "bucket", bodies)
         assert hosts[-1].cluster_status()["log"]["leader"] == "node-1"
         if len(hosts) == 2:
             wait_until_green(hosts[1])
@@ -143,19 +145,18 @@ def test_store_with_one_log_gets_three_copies_by_the_steps_of_its_problem(tmp_pa
         check_objects([second, third], "bucket", bodies)
 
 
-@pytest.mark.parametrize("is_upgraded", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_keeper_with_an_empty_disk_founds_no_second_store(tmp_path, release_0_6, is_upgraded):
+def test_keeper_with_an_empty_disk_founds_no_second_store(tmp_path, release_0_6):
     with named_hosts(tmp_path, 2) as hosts:
         keeper, other = hosts
         list_peers_by_address(hosts)
         start_with(release_0_6, hosts)
         keeper.call("create_bucket", Bucket="bucket")
         bodies = write_objects(keeper, "bucket", "key")
-        if is_upgraded:
-            upgrade(other)
+        stop_and_upgrade(hosts)
+        start_all(hosts)
+        wait_for_one_store(hosts, log_copies=1)
         keeper.kill()
         keeper.lose_disk()
-        keeper.code = other.code = {}
         keeper.launch()
         keeper.wait_for_line("none of its log servers")
 
@@ -178,8 +179,9 @@ def test_separate_stores_stay_separate_until_the_steps_of_their_problem(tmp_path
         # The command notices it even if the node cannot.
         assert "node-2:9001, node-3:9001" in first.problems()["separate-stores"]["text"]
 
-        for host in (hosts[1], hosts[0], hosts[2]):
-            upgrade(host)
+        stop_and_upgrade(hosts)
+        start_all(hosts)
+        for host in hosts:
             assert check_problem(host, "separate-stores")["severity"] == "critical"
         for host in hosts:
             assert [node["id"] for node in host.cluster_status()["nodes"]] == [host.name]
@@ -218,7 +220,8 @@ def test_client_does_not_use_the_log_of_another_store(tmp_path, release_0_6):
         keeper.call("create_bucket", Bucket="bucket")
         bodies = write_objects(keeper, "bucket", "key")
         keeper.kill()
-        upgrade(client)
+        stop_and_upgrade([separate, client])
+        start_all([separate, client])
         wait_for(lambda: "log-unavailable" in client.problems(), client.problems)
         assert not client.log_lines("lost entries")
         keeper.code = {}

@@ -19,7 +19,6 @@ from tests.support.accounts import FIRST
 from tests.support.bucket_model import next_moment
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.commands import run
-from tests.support.releases.release_code import environment_of
 from tests.support.replication import versioned_bucket
 from tests.support.stored_versions import Command
 from tests.support.waiting import PATIENCE, wait_for
@@ -82,7 +81,7 @@ def test_undo_on_one_node_restores_a_folder_on_all_nodes(tmp_path: Path) -> None
 
 def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path) -> None:
     """Only the write times show when an empty file was imported."""
-    with running(tmp_path, None, codes=[environment_of("d012972", tmp_path / "code")]) as nodes:
+    with running(tmp_path, None, known_levels=[10]) as nodes:
         old, new = nodes[:2]
         s3 = client(new)
         versioned_bucket(s3, "photos")
@@ -102,7 +101,7 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
         assert contents(s3) == {"mixed": b""}
         assert recorded(new) == []
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         moment = next_moment()
         import_empty_file("upgraded")
@@ -111,21 +110,6 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
         run("undo", "photos", "--to", moment.isoformat(), "--endpoint", new.url, environ=keys)
         assert contents(s3) == {"mixed": b""}
         assert [node.tracebacks for node in nodes[1:]] == [[], []]
-
-
-@pytest.mark.full
-def test_markers_with_a_deletion_id_are_alike_on_a_node_of_release_0_4(tmp_path: Path) -> None:
-    with running(tmp_path / "nodes", None, codes=[environment_of("bc53116", tmp_path / "code")]) as nodes:
-        old = client(nodes[0])
-        new = client(nodes[1])
-        new.create_bucket(Bucket="photos")
-        new.put_bucket_versioning(Bucket="photos", VersioningConfiguration={"Status": "Enabled"})
-        header = {"x-bleepstore-deletion-id": "de1e7e012345"}
-        new.meta.events.register("before-call", lambda params, **_: params["headers"].update(header))
-        new.delete_objects(Bucket="photos", Delete={"Objects": [{"Key": key} for key in BEFORE]})
-        markers = old.list_object_versions(Bucket="photos")["DeleteMarkers"]
-        assert markers == new.list_object_versions(Bucket="photos")["DeleteMarkers"]
-        assert [marker["VersionId"][20:] for marker in markers] == ["de1e7e012345"] * len(BEFORE)
 
 
 @pytest.mark.full

@@ -8,14 +8,12 @@ import pytest
 from botocore.exceptions import ClientError
 
 from tests.support.cluster.cluster_nodes import client, running
-from tests.support.releases.release_code import environment_of
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
 
 USERS = {"BLEEPSTORE_USERS": "app:app-secret:read-only"}
-"""The users are in a variable, because an older release refuses a file with unknown settings."""
 SESSION = boto3.session.Session(region_name="us-east-1")
 
 
@@ -57,14 +55,13 @@ def test_nodes_that_start_at_once_create_a_user_once_and_each_adds_its_own(tmp_p
 
 
 def test_users_wait_for_an_older_node_while_the_cluster_serves(tmp_path):
-    code = environment_of("d012972", tmp_path / "code")
-    with running(tmp_path, None, environ=USERS, codes=[code], console={"enabled": False}) as nodes:
+    with running(tmp_path, None, environ=USERS, known_levels=[10], console={"enabled": False}) as nodes:
         old, new, _ = nodes
         wait_for(lambda: "older release" in wait_for_problem(new, "users-not-applied")["text"], "the cause")
         client(new).create_bucket(Bucket="lake")
         assert not signs(new)
         old.stop()
-        old.code = {}
+        old.known_level = None
         old.start()
         wait_until_resolved(new, "users-not-applied")
         for node in nodes:

@@ -1,4 +1,4 @@
-"""Real nodes share files out by weight, survive the failure of any zone, and wait for older releases."""
+"""Real nodes share files out by weight, survive the failure of any zone, and wait for all members."""
 
 from __future__ import annotations
 
@@ -18,7 +18,6 @@ from bleepstore_metadata_raft.membership.node_site import Site
 from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
-from tests.support.releases.release_code import environment_of
 from tests.support.status_client import status
 from tests.support.waiting import wait_for
 
@@ -173,30 +172,28 @@ def test_writes_continue_without_half_of_the_nodes_if_the_log_has_a_majority(tmp
 
 
 @pytest.mark.ci
-def test_settings_wait_until_the_last_node_of_the_earlier_release_is_upgraded(tmp_path: Path) -> None:
-    code = environment_of("d012972", tmp_path / "code")
+def test_settings_wait_until_all_members_are_in_service(tmp_path: Path) -> None:
     sites: list[dict[str, Any]] = [{"weight": 3, "zone": "a"}, {"zone": "a"}, {}]
     keys = [f"key-{number}" for number in range(20)]
 
-    def upgrade(number: int) -> None:
+    def restart(number: int) -> None:
         nodes[number].stop()
-        nodes[number].code = {}
         nodes[number].set_site(**sites[number])
         nodes[number].start()
 
-    with running(tmp_path, None, codes=[code] * 3, cluster=FILES) as nodes:
+    with running(tmp_path, None, cluster=FILES) as nodes:
         client(nodes[0]).create_bucket(Bucket="bucket")
         before = level(nodes[0])
-        upgrade(0)
-        upgrade(1)
-        old = f"are down: {node_id(nodes[2])}."
-        wait_for(lambda: old in wait_for_kind(nodes[0], "placement-waiting")["text"], "old node", PATIENCE)
         write(nodes[0], keys)
         wait_for_holders(nodes, Placement([node_id(node) for node in nodes], 2), len(keys))
-        read(nodes[2], keys)
-        assert [level(node) for node in nodes] == [before] * 3
+        nodes[2].stop()
+        restart(0)
+        restart(1)
+        down = f"are down: {node_id(nodes[2])}."
+        wait_for(lambda: down in wait_for_kind(nodes[0], "placement-waiting")["text"], "the cause", PATIENCE)
+        assert [level(node) for node in nodes[:2]] == [before] * 2
 
-        upgrade(2)
+        restart(2)
         assert wait_for_kind(nodes[0], "log-in-one-zone", "a")["remedy"].startswith("Spread the nodes")
         known = {node_id(node): Site(**site) for node, site in zip(nodes, sites, strict=True)}
         assert wait_for_holders(nodes, Placement(list(known), 2, (), known), len(keys))[2] == len(keys)

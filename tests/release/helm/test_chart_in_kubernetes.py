@@ -204,6 +204,18 @@ def test_pods_without_their_statefulset_are_checked_too(namespace):
     assert_refused(namespace, THREE, f"{NAME}-0 is not ready")
 
 
+def test_begun_upgrade_is_completed_after_all_pods_were_stopped(namespace):
+    namespace.upgrade(THREE)
+    namespace.set_pod(2, is_ready=False)
+    namespace.delete("StatefulSet", NAME)
+    for number in range(3):
+        namespace.delete("Pod", f"{NAME}-{number}")
+    namespace.upgrade({**THREE, "image": {"tag": "new"}})
+    spec = namespace.get("StatefulSet", NAME)["spec"]
+    assert spec["replicas"] == 3
+    assert spec["template"]["spec"]["containers"][0]["image"] == "bleepstore:new"
+
+
 def test_single_server_that_is_down_can_be_upgraded(namespace):
     namespace.upgrade(MINIMAL)
     namespace.set_pod(0, is_ready=False)

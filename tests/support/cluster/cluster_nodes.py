@@ -39,6 +39,10 @@ PORT = 9100
 OWN_TABLES = ("notes", "seal_progress", *(f"{table}_seals" for table in CHECKSUMMED))
 """What nodes do not have in common."""
 _BLOB = re.compile("[0-9a-f]{32}")
+_KNOWN_LEVEL = """
+from bleepstore_metadata_raft.engine import RaftEngine
+RaftEngine.feature_level = {level}
+"""
 _ELECTED = re.compile(rb"(\d{4}/\d\d/\d\d [\d:.]+) .*new stream leader for '\$G > bleepstore'")
 
 
@@ -76,6 +80,8 @@ class Node(ServerProcess):
         self.clock.write_text("0")
         self.earlier = directory / "earlier.log"
         """What it printed in its earlier lives."""
+        self.known_level: int | None = None
+        """From its next start on, it agrees to no higher feature level, like a node before its upgrade."""
 
     def set_site(self, **site: Any) -> None:
         """Have only these of the settings ``weight`` and ``zone`` from the next start on."""
@@ -97,7 +103,11 @@ class Node(ServerProcess):
         if self.log.exists():
             with self.earlier.open("ab") as earlier:
                 earlier.write(self.log.read_bytes())
+        prelude = self.prelude
+        if self.known_level is not None:
+            self.prelude += _KNOWN_LEVEL.format(level=self.known_level)
         super().launch()
+        self.prelude = prelude
 
     def wait_until_ready(self) -> None:
         """Wait for the first answer."""
@@ -260,6 +270,7 @@ def running(
     environ: Mapping[str, str] | None = None,
     prelude: str = "",
     codes: Sequence[Mapping[str, str]] = (),
+    known_levels: Sequence[int] = (),
     sites: Sequence[Mapping[str, Any]] = (),
     **settings: Any,
 ) -> Iterator[list[Node]]:
@@ -267,7 +278,8 @@ def running(
 
     ``planted``: a name of ``planted_faults.FAULTS``. ``own_disks``: each node has a disk that can be full.
     ``workers``, ``environ``, ``prelude`` and ``settings`` are of all nodes. ``codes``: the first nodes run
-    these earlier releases (``release_code.environment_of``). ``sites``: weight and zone of the first nodes.
+    these earlier releases (``release_code.environment_of``). ``known_levels``: see
+    :attr:`Node.known_level`, for the first nodes. ``sites``: weight and zone of the first nodes.
     """
     if network is None:
         loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
@@ -284,6 +296,8 @@ def running(
     ]
     for node, code in zip(nodes, codes, strict=False):
         node.code = code
+    for node, level in zip(nodes, known_levels, strict=False):
+        node.known_level = level
     for node, site in zip(nodes, sites, strict=False):
         node.set_site(**site)
     try:

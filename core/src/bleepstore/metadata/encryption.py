@@ -81,8 +81,8 @@ class KeyAnswer(HashableValue):
     """Whether a node of a cluster can unwrap a data key."""
 
     node: str
-    result: Literal["yes", "no", "silent", "unknown"]
-    """``silent``: it does not answer. ``unknown``: its release does not have this request."""
+    result: Literal["yes", "no", "silent"]
+    """``silent``: it does not answer."""
     reason: str = ""
     """The reason for the answers ``no`` and ``silent``."""
 

@@ -17,9 +17,9 @@
 # - *Garbage* is files that no object uses any more. This module lists them when no node in service can still
 #   read them. The caller deletes this node's copies.
 #
-# A node refuses to start if it was removed, or if the running nodes object (`StartCheck`). It reports that it
-# is not ready (`check`) if it cannot follow the log, if it is out of service while others serve, if it is
-# catching up, or if it has no contact and `cluster.cut_off` is "refuse".
+# A node refuses to start if it was removed, or if the running nodes object or are too old (`StartCheck`). It
+# reports that it is not ready (`check`) if it cannot follow the log, if it is out of service while others
+# serve, if it is catching up, or if it has no contact and `cluster.cut_off` is "refuse".
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ from bleepstore_metadata_raft.replication.stored_node import is_own_store, store
 from bleepstore_metadata_raft.replication.writer import LogWriter
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.startup.damaged_database import DatabaseRepair, open_or_set_aside
-from bleepstore_metadata_raft.startup.log_kinds import refuses
+from bleepstore_metadata_raft.startup.log_kinds import has_old_log_server, refuses
 from bleepstore_metadata_raft.startup.log_recovery import LogRecovery
 from bleepstore_metadata_raft.startup.log_start import LogStart, starting_identity
 from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy, read_copy, remove_copies
@@ -216,7 +216,7 @@ class RaftEngine(SqliteEngine):
         refusal = ""
         if self._start_check is not None and not is_recent(self._horizon.current_at):
             try:
-                await self._start_check.check(asks_itself=False)
+                await self._start_check.check(asks_itself=False, is_starting=False)
             except MetadataFailed as error:
                 refusal = str(error)
         if refusal and not self._refusal:
@@ -400,8 +400,9 @@ class RaftEngine(SqliteEngine):
         others = self.other_addresses
         if self._start_check is None:
             refuses_password = partial(refuses, self._cluster)
-            self._start_check = StartCheck(self.client, self._identity, others, refuses_password)
-        await self._start_check.check(asks_itself=self._is_starting)
+            is_old = partial(has_old_log_server, self._cluster)
+            self._start_check = StartCheck(self.client, self._identity, others, refuses_password, is_old)
+        await self._start_check.check(asks_itself=self._is_starting, is_starting=self._is_starting)
 
         if self._log is None:
             self._log, self._log_plan = await LogStart(
@@ -454,7 +455,7 @@ class RaftEngine(SqliteEngine):
                     wait.report(await self._awaited_by_new_node())
                     if monotonic() > answers_at:
                         await server.start()
-                await start_check.check(asks_itself=self._is_starting)
+                await start_check.check(asks_itself=self._is_starting, is_starting=self._is_starting)
             joining.result()  # raises if joining has failed
         finally:
             joining.cancel()
@@ -639,6 +640,7 @@ class RaftEngine(SqliteEngine):
         assert isinstance(self._writer, LogWriter)
         assert self._log is not None
         status = await own_status(self._writer, self._log, self.membership)
+        # Other nodes also recognize the release by this field: see `old_nodes`.
         return {**status, "catching_up": self._horizon.is_catching_up}
 
     async def remove_member(self, node: str) -> None:

@@ -66,7 +66,7 @@ def complete_shared_file(settings: Settings) -> tuple[Settings, list[str]]:
 def peer_warnings(cluster: ClusterSettings) -> list[str]:
     """A warning for each peer with a wildcard address.
 
-    Only a new node refuses these entries, because members of release 0.6 may have them.
+    Only a new node refuses these entries, because a member must start with the configuration that it has.
     """
     return [WILDCARD_PEER.format(peer=peer) for peer in cluster.peers if split_address(peer)[0] in ANY]
 

@@ -9,7 +9,6 @@ import pytest
 from bleepstore import problems
 from bleepstore.cli.main import main
 from bleepstore_metadata_raft.cli import cluster_client, drain, remove, status
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 LOG = {"first": 1, "last": 9, "size": 1, "leader": "a", "members": ["a", "b", "c"], "copies": 3}
@@ -34,7 +33,7 @@ class Cluster:
         self.other_stores = []
         self.problems = {}
         self.last_copies = {"a": 0, "b": 0}
-        """The number of files that each node finds only on the leaving node, or its error."""
+        """The number of files that each node finds only on the leaving node."""
         self.drain_states = [DRAINED]
         self.changes = []
         self.membership = SimpleNamespace(in_service=lambda id: False)
@@ -48,14 +47,14 @@ class Cluster:
     async def ask(self, member, method, path):
         if method != "GET":
             self.changes.append(f"{method} {path}")
+        elif path == "/status":
+            return {"catching_up": False}
         elif path == "/problems":
             return problems.NodeStatus(problems=self.problems.get(member.id, ())).to_json()
         elif path == "/drain?wait=1":
             return self.drain_states.pop(0)
         elif path.startswith("/last-copies"):
-            if isinstance(files := self.last_copies[member.id], Exception):
-                raise files
-            return {"files": files, "silent": []}
+            return {"files": self.last_copies[member.id], "silent": []}
         return None
 
 
@@ -167,13 +166,8 @@ def test_running_node_is_not_removed(cluster, run):
     assert cluster.changes == []
 
 
-@pytest.mark.parametrize(
-    "answers",
-    [{"a": 1}, {"a": OtherRelease("a"), "b": 1}],
-    ids=["one file", "older release first"],
-)
-def test_node_that_may_have_a_last_copy_is_not_removed(cluster, run, answers):
+def test_node_that_may_have_a_last_copy_is_not_removed(cluster, run):
     cluster.change("c", version="")
-    cluster.last_copies = answers
+    cluster.last_copies = {"a": 1}
     assert run("remove", "c") == 2
     assert cluster.changes == []

@@ -61,7 +61,7 @@ async def download(node, source, start=0):
         pass
 
 
-def answer_as_release_0_7(node):
+def answer_without_verifying(node):
     async def held(incoming):
         question = await incoming.question()
         return as_json([name for name, _ in question["blobs"] if node.disk.path(name).exists()])
@@ -87,23 +87,20 @@ async def test_copy_stays_if_that_of_a_better_substitute_is_damaged(cluster):
         assert await delete_surplus(node) == 0
 
 
-@pytest.mark.parametrize(("is_damaged", "deleted"), [(True, 0), (False, 1)])
-async def test_copy_of_a_holder_with_release_0_7_is_read_before_a_deletion(cluster, is_damaged, deleted):
+async def test_copy_stays_if_a_holder_is_too_old_to_verify_its_own(cluster):
     holder, old, substitute = in_order(cluster)
     await store_copies(holder, old, substitute)
-    answer_as_release_0_7(old)
-    if is_damaged:
-        damage(old)
-    assert await delete_surplus(substitute) == deleted
+    answer_without_verifying(old)
+    assert await delete_surplus(substitute) == 0
 
 
-async def test_damaged_copy_is_not_promised_to_release_0_7(cluster):
+@pytest.mark.parametrize("fields", [{}, {"any": False}])
+async def test_copy_is_not_promised_to_a_node_that_is_too_old(cluster, fields):
     holder, _, old = in_order(cluster)
     await store_copies(holder)
-    question = {"members": old.membership.number, "blobs": [(BLOB.name, BLOB.size)], "any": False}
-    assert await old.files.client.ask(holder.membership.me, "POST", "/held", question) == [BLOB.name]
-    damage(holder)
-    assert await old.files.client.ask(holder.membership.me, "POST", "/held", question) == []
+    question = {"members": old.membership.number, "blobs": [(BLOB.name, BLOB.size)], **fields}
+    with pytest.raises(StorageFault, match="promises no copies"):
+        await old.files.client.ask(holder.membership.me, "POST", "/held", question)
 
 
 async def test_deletion_does_not_wait_forever_for_a_holder_whose_disk_hangs(cluster, monkeypatch):

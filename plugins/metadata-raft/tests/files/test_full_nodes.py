@@ -228,18 +228,13 @@ async def test_write_is_unavailable_if_a_node_that_may_have_space_is_down(cluste
     assert not cluster["b"].names()
 
 
-@pytest.mark.parametrize("is_earlier_release", [False, True])
-async def test_full_holder_gets_one_file_until_it_has_space(cluster, put, monkeypatch, is_earlier_release):
-    if is_earlier_release:
-        del cluster["b"].routes["GET", "/room"]
-    monkeypatch.setattr(peer_space, "RETRY", 3600)
+async def test_full_holder_gets_one_file_until_it_has_space(cluster, put):
     requests = count_requests(cluster["b"])
     names = iter(held_by(cluster, "a", "b"))
     with full(cluster, "b"):
         for _ in range(6):
             assert cluster.having(await put(cluster["a"], b"data", name=next(names))) == {"a", "c"}
     assert requests["PUT", "/blobs"] == 1
-    monkeypatch.setattr(peer_space, "RETRY", 0)
 
     async def b_gets_a_copy() -> bool:
         return "b" in cluster.having(await put(cluster["a"], b"data", name=next(names)))

@@ -125,7 +125,7 @@ async def test_two_nodes_never_rely_on_each_other(cluster, store, fill):
     """A node that is about to delete its copy tells other nodes that it has none."""
     (blob,) = await fill(1)
     one, two = (cluster[id] for id in sorted(cluster.having(blob)))
-    question = {"members": one.membership.number, "blobs": [(blob.name, blob.size)]}
+    question = {"members": one.membership.number, "blobs": [(blob.name, blob.size)], "verify": False}
     for leaving, held in (set(), [blob.name]), ({blob.name}, []):
         two.files.being_deleted = leaving
         assert await one.files.client.ask(two.membership.me, "POST", "/held", question) == held

@@ -127,7 +127,7 @@ async def scripted(reply: Callable[[Signature], bytes]) -> AsyncIterator[Member]
 
 
 def hmac_reply(signature: Signature, offer: str | None = None) -> bytes:
-    """The answer ``1``. Without an offer, release 0.6 sends it for any query."""
+    """The answer ``1``, in frames with HMAC."""
     frames = signature.reply_body(Algorithm.HMAC)
     body = b"".join(next(frames.sign(b"1"))) + frames.end()
     head = f"HTTP/1.1 200 OK\r\nx-bleepstore-signature: {signature.of_reply(200)}\r\nconnection: close\r\n"
@@ -145,14 +145,6 @@ async def test_blake3_is_used_after_a_signed_offer(pair, algorithms):
     assert algorithms == ["", "blake3"]
 
 
-async def test_body_on_a_new_connection_does_not_rely_on_an_earlier_offer(pair, algorithms):
-    pair.client.close()  # it keeps no connection now
-    await pair.echo()
-    await pair.echo()
-    assert await pair.client.ask(pair.member, "GET", "/one") == 1
-    assert algorithms == ["", "", "blake3"]
-
-
 @pytest.mark.parametrize(
     "offer",
     [None, "", "blake3", Signature(SECRET, "GET", "/one", "a", "c", "earlier").of_offer()],
@@ -165,13 +157,15 @@ async def test_offer_without_a_valid_signature_is_ignored(pair, algorithms, offe
     assert algorithms == ["", ""]
 
 
-async def test_reply_without_an_offer_is_read_with_hmac_and_cancels_the_earlier_offer(pair, algorithms):
+async def test_reply_without_an_offer_cancels_the_earlier_offer(pair, algorithms):
     def reply(signature: Signature) -> bytes:
         return hmac_reply(signature, signature.of_offer() if len(algorithms) == 1 else None)
 
     async with scripted(reply) as member:
-        for _ in range(3):
-            assert await pair.client.ask(member, "GET", "/one") == 1
+        assert await pair.client.ask(member, "GET", "/one") == 1
+        with pytest.raises(Unavailable):
+            await pair.client.ask(member, "GET", "/one")
+        assert await pair.client.ask(member, "GET", "/one") == 1
     assert algorithms == ["", "blake3", ""]
 
 

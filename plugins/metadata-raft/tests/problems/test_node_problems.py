@@ -12,7 +12,7 @@ from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.log.log_contract import LogStatus
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.server import InternalServer
+from bleepstore_metadata_raft.network.internal_http.server import Incoming, InternalServer, as_json
 from bleepstore_metadata_raft.problems import node_problems
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.status import other_nodes
@@ -34,10 +34,13 @@ async def test_other_nodes_return_problems_and_only_a_node_without_answer_is_sil
     async def own_status() -> NodeStatus:
         return NodeStatus(problems=problems.recorded(), disk_bytes=7)
 
+    async def old_status(_: Incoming) -> bytes:
+        return as_json({"id": "old"})
+
     problems.own_status = own_status
     async with (
         InternalServer("new", SECRET, problem_routes(problems)).listen("127.0.0.1:0") as new,
-        InternalServer("old", SECRET, {}).listen("127.0.0.1:0") as old,
+        InternalServer("old", SECRET, {("GET", "/status"): old_status}).listen("127.0.0.1:0") as old,
     ):
         async with InternalServer("stopped", SECRET, {}).listen("127.0.0.1:0") as stopped:
             ports = {"new": new, "old": old, "stopped": stopped}
@@ -47,7 +50,8 @@ async def test_other_nodes_return_problems_and_only_a_node_without_answer_is_sil
         others = OtherMembers(client)
         first, second, third = await others.statuses()
         assert first == NodeStatus(node="new", problems=[replace(LOSS, since=1)], disk_bytes=7)
-        assert second == NodeStatus(node="old")
+        assert second.answers is True
+        assert [problem.id for problem in second.problems] == ["node-too-old:old"]
         assert third.answers is False
         assert [problem.id for problem in third.problems] == ["node-silent:stopped"]
         assert await others.acknowledge("all") == ["lost:it"]

@@ -6,13 +6,12 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
-from bleepstore.problems import NodeStatus, Problem
 from bleepstore.sqlite.disk_reserve import nearly_full_below
 from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.log.log_contract import LogStatus
 from bleepstore_metadata_raft.membership.members import Member
-from bleepstore_metadata_raft.replication import log_hold_limit, log_holds
-from bleepstore_metadata_raft.replication.log_hold_limit import ASK_INTERVAL, POSTGRES_EXTRA_BYTES, HoldLimit
+from bleepstore_metadata_raft.replication import log_holds
+from bleepstore_metadata_raft.replication.log_hold_limit import POSTGRES_EXTRA_BYTES, HoldLimit
 from bleepstore_metadata_raft.replication.log_holds import SILENCE, STALL, CopyProgress, Holds, NodeReport
 from bleepstore_metadata_raft.startup import metadata_copy
 from bleepstore_metadata_raft.startup.metadata_copy import COPY_TIMEOUT, fetch_copy
@@ -31,15 +30,11 @@ class View:
         self.now = 0.0
         self.log = LogStatus(11, LAST, 10_000, "a", (), copies=3, keepers=("a", "b", "c"))
         self.membership = SimpleNamespace(me=Member("b", ""), others=[Member("a", ""), Member("c", "")])
-        self.problems_of_others = []
         self.holds = Holds()
         self.limit = HoldLimit(self.holds, self, self, folder / "metadata.db", 1000)
 
     async def status(self):
         return self.log
-
-    async def ask(self, member, method, path):
-        return NodeStatus(problems=self.problems_of_others).to_json()
 
     def hear_member(self, node, **values):
         report = NodeReport(applied=LAST, serving=True, is_nearly_full=False)
@@ -59,8 +54,7 @@ class View:
 @pytest.fixture
 def view(tmp_path, monkeypatch):
     view = View(tmp_path)
-    for module in (log_holds, log_hold_limit):
-        monkeypatch.setattr(module, "monotonic", lambda: view.now)
+    monkeypatch.setattr(log_holds, "monotonic", lambda: view.now)
     view.hear_member("b")
     return view
 
@@ -136,18 +130,6 @@ async def test_lost_hold_is_reported_until_the_node_is_in_service(view):
     assert view.reported() == []
 
 
-@pytest.mark.parametrize(("subject", "reported"), [("metadata", ["new"]), ("objects", [])])
-async def test_keeper_of_release_0_6_is_asked_for_its_problems(view, subject, reported):
-    view.hear_joiner(20)
-    view.hear_member("a", is_nearly_full=None)
-    assert await view.durable() == 20
-    problem = Problem(kind="disk-nearly-full", subject=subject, severity="warning", text="t", remedy="r")
-    view.problems_of_others = [problem]
-    view.now += ASK_INTERVAL
-    assert await view.durable() == (LAST if reported else 20)
-    assert view.reported() == reported
-
-
 @pytest.mark.parametrize(
     ("extra", "is_full", "durable"),
     [(POSTGRES_EXTRA_BYTES, False, 20), (POSTGRES_EXTRA_BYTES + 1, False, LAST), (9000, True, LAST)],
@@ -166,7 +148,7 @@ class Sender:
         self._pieces = pieces
 
     async def ask(self, member, method, path):
-        return {"applied": 20}
+        return {"applied": 20, "catching_up": False}
 
     async def call(self, member, method, path):
         return self
@@ -214,7 +196,7 @@ async def test_copy_waits_for_a_slow_sender_until_it_stops_answering(tmp_path, m
         if not answers:
             raise Unavailable("no answer")
         answers -= 1
-        return {"applied": 20}
+        return {"applied": 20, "catching_up": False}
 
     monkeypatch.setattr(metadata_copy, "STALL", 2.0)
     sender = Sender(None)

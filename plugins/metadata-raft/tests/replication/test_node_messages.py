@@ -92,14 +92,17 @@ async def test_only_proposers_get_a_receipt(nodes: list[Node]) -> None:
     assert three.knows("two", 7)
 
 
-@pytest.mark.parametrize(
-    "last_fields", [(), (None, False, "next run", "")], ids=["release 0.6", "PostgreSQL"]
-)
-async def test_proposer_that_restarts_without_inbox_gets_a_report(
-    nodes: list[Node], last_fields: Any
-) -> None:
+@pytest.mark.parametrize(("count", "is_used"), [(5, False), (7, False), (11, True), (12, True)])
+async def test_report_is_used_only_if_it_has_all_fields(nodes: list[Node], count: int, is_used: bool) -> None:
     one, two, _ = nodes
-    await one.send(encode(("one", "one", 0, True, wall_clock(), "", True, *last_fields)))
+    fields = ("one", "one", 5, True, wall_clock(), "", True, None, False, "run", "", "of a later release")
+    await one.send(encode(fields[:count]))
+    assert two.knows("one", 5) == is_used
+
+
+async def test_proposer_that_restarts_without_inbox_gets_a_report(nodes: list[Node]) -> None:
+    one, two, _ = nodes
+    await one.send(encode(("one", "one", 0, True, wall_clock(), "", True, None, False, "next run", "")))
     await two.apply(5, "next run")
     node, disk, applied, _, _, fault, has_passed, *_ = two.sent[-1]
     assert node == "two"

@@ -32,17 +32,48 @@ class Others:
 
 
 def node(id: str, *members: str, disk: str = "") -> dict[str, Any]:
-    return {"id": id, "disk": disk, "members": [{"address": f"{name}:1"} for name in members]}
+    known = [{"id": name, "address": f"{name}:1"} for name in members]
+    return {"id": id, "disk": disk, "members": known, "catching_up": False}
 
 
-async def check(peers: str, *, refusing_logs: Iterable[str] = (), **answers: Any) -> None:
+def old_node(id: str) -> dict[str, Any]:
+    return {"id": id, "version": "0.8.0", "members": []}
+
+
+async def check(
+    peers: str,
+    *,
+    refusing_logs: Iterable[str] = (),
+    old_logs: Iterable[str] = (),
+    is_starting: bool = True,
+    **answers: Any,
+) -> None:
     async def addresses() -> list[str]:
         return [f"{name}:1" for name in peers]
 
     async def refuses(address: str) -> bool:
         return address.partition(":")[0] in refusing_logs
 
-    await StartCheck(Others(**answers), ME, addresses, refuses).check(asks_itself=True)  # type: ignore[arg-type]
+    async def has_old_log(address: str) -> bool:
+        return address.partition(":")[0] in old_logs
+
+    start_check = StartCheck(Others(**answers), ME, addresses, refuses, has_old_log)  # type: ignore[arg-type]
+    await start_check.check(asks_itself=True, is_starting=is_starting)
+
+
+async def test_old_node_is_found_at_address_known_only_to_members() -> None:
+    with pytest.raises(MetadataFailed, match=r"older than 0\.8 is running at old:1,"):
+        await check("a", a=node("a", "a", "old"), old=old_node("old"))
+
+
+async def test_silent_node_blocks_the_start_only_with_an_old_log_server() -> None:
+    await check("ab")
+    with pytest.raises(MetadataFailed, match=r"older than 0\.8 is running at b:1,"):
+        await check("ab", old_logs="b")
+
+
+async def test_serving_node_continues_next_to_old_nodes() -> None:
+    await check("ab", a=old_node("a"), old_logs="b", is_starting=False)
 
 
 async def test_node_refused_by_most_others_has_wrong_secret() -> None:
@@ -79,4 +110,4 @@ async def test_member_refused_by_most_members_has_wrong_secret_although_other_pe
         return False
 
     with pytest.raises(MetadataFailed, match=r"cluster\.secret: differs"):
-        await StartCheck(client, ME, addresses, refuses).check(asks_itself=False)
+        await StartCheck(client, ME, addresses, refuses, refuses).check(asks_itself=False)

@@ -25,7 +25,7 @@ class Others:
         if member.id not in self._answers:
             raise Unavailable("no answer")
         in_service, applied = self._answers[member.id]
-        return {"in_service": in_service, "applied": applied}
+        return {"in_service": in_service, "applied": applied, "catching_up": False}
 
 
 def service(read_back: int) -> Any:

@@ -13,6 +13,7 @@ from bleepstore.terminal import CommandFailed, format_duration
 
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.old_nodes import old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.network.internal_http.tls import client_context
@@ -115,8 +116,13 @@ def find_node(status: ClusterStatus, name: str) -> NodeStatus:
 
 
 async def status_of(client: Client, known: Sequence[Member]) -> ClusterStatus:
-    """The status of the cluster. Raises CommandFailed if no node answers, or the store is ambiguous."""
+    """The status of the cluster. Only ``cluster status`` runs next to a node that is too old.
+
+    Raises CommandFailed if no node answers, a node is too old, or the store is ambiguous.
+    """
     status = await status_of_first_store(client, known)
+    if status.too_old:
+        raise CommandFailed(old_nodes_message(status.too_old))
     if status.other_stores and not await ask_statuses(client, [known[0].address]):
         raise CommandFailed(
             f"{known[0]} is not responding, and its peers belong to different stores; run this command on a "

@@ -22,7 +22,6 @@ from bleepstore.terminal import (
 
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, find_node, status_in_service
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
 SILENCE = 60.0
@@ -68,7 +67,7 @@ async def _run(settings: Settings, options: Namespace) -> tuple[str, str]:
         node = find_node(status, options.node)
         if not node.version:
             raise CommandFailed(f"{node.id}: is not responding; start it, or run `bleepstore cluster remove`")
-        await _check_release(client, node)
+        await client.ask(node.member, "GET", "/drain")  # it fails if all nodes use the same storage
         if options.undo:
             await client.ask(node.member, "DELETE", "/drain")
             async with aclosing(_states(client, node, is_requested=False)) as states:
@@ -77,13 +76,6 @@ async def _run(settings: Settings, options: Namespace) -> tuple[str, str]:
         await _check_others(client, status, node, settings.storage.replicas)
         await client.ask(node.member, "PUT", "/drain")
         return node.id, await _wait(client, node, until_empty=not options.no_wait)
-
-
-async def _check_release(client: Client, node: NodeStatus) -> None:
-    try:
-        await client.ask(node.member, "GET", "/drain")
-    except OtherRelease:
-        raise CommandFailed(f"{node.id}: runs a release that cannot drain nodes; upgrade it first") from None
 
 
 async def _check_others(client: Client, status: ClusterStatus, node: NodeStatus, replicas: int) -> None:
@@ -96,7 +88,6 @@ async def _check_others(client: Client, status: ClusterStatus, node: NodeStatus,
             raise CommandFailed(
                 f"{other.id}: is not responding and cannot receive files; start or remove it first"
             )
-        await _check_release(client, other)
 
 
 async def _wait(client: Client, node: NodeStatus, *, until_empty: bool) -> str:

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
-from bleepstore.terminal import DONE, CommandFailed, add_json_option, counted, print_error, print_outcome
+from bleepstore.terminal import DONE, CommandFailed, add_json_option, counted, print_outcome
 
 from bleepstore_metadata_raft.cli.cluster_client import (
     SERVICE_TIMEOUT,
@@ -21,11 +21,9 @@ from bleepstore_metadata_raft.cli.cluster_client import (
     warnings,
 )
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.status.cluster_status import ClusterStatus
 
 FORCE = "remove the node even if it holds the last copy of some files"
-UNCHECKED = "no node in service runs a release that can check whether files would lose their last copy"
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -83,17 +81,11 @@ async def remove(settings: Settings, name: str, *, force: bool) -> str:
 
 async def _check_last_copies(client: Client, status: ClusterStatus, id: str) -> None:
     """Check that each file has a copy on another node. Raises CommandFailed and StorageFault."""
-    for node in status.serving:
-        try:
-            answer = await client.ask(node, "GET", f"/last-copies?{urlencode({'member': id})}")
-        except OtherRelease:
-            continue
-        if answer["files"]:
-            silent = f" that responded ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
-            raise CommandFailed(
-                f"{id}: may have the last copy of {counted(answer['files'], 'file')}, which "
-                f"{'is' if answer['files'] == 1 else 'are'} on no other node{silent}; start it and run "
-                f"`bleepstore cluster drain {id}`, or abandon these files with --force"
-            )
-        return
-    print_error(UNCHECKED)
+    answer = await client.ask(status.serving[0], "GET", f"/last-copies?{urlencode({'member': id})}")
+    if answer["files"]:
+        silent = f" that responded ({', '.join(answer['silent'])} did not)" if answer["silent"] else ""
+        raise CommandFailed(
+            f"{id}: may have the last copy of {counted(answer['files'], 'file')}, which "
+            f"{'is' if answer['files'] == 1 else 'are'} on no other node{silent}; start it and run "
+            f"`bleepstore cluster drain {id}`, or abandon these files with --force"
+        )

@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
 
 from bleepstore.settings import Settings
 from bleepstore.storage import Unavailable
@@ -24,7 +23,6 @@ from bleepstore_metadata_raft.cli.cluster_client import SERVICE_TIMEOUT, client_
 from bleepstore_metadata_raft.log.nats.nats_quorum import Quorum
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.problems.log_rescue import first_step
 
 REMOVAL_TIMEOUT = 240.0
@@ -57,7 +55,8 @@ async def _rescue(settings: Settings, line: Line) -> int:
     """Rescue the log. Returns the number of servers that were removed. Raises CommandFailed."""
     with client_of(settings) as (client, known):
         status = await status_in_service(client, known)
-        node, quorum = await _settled_quorum(client, status.serving)
+        node = status.serving[0]
+        quorum = await _settled_quorum(client, node)
         if not quorum.is_lost:
             raise CommandFailed(
                 "the Raft log has not lost its quorum because of former nodes, so nothing was changed; "
@@ -71,27 +70,16 @@ async def _rescue(settings: Settings, line: Line) -> int:
     return quorum.former
 
 
-async def _settled_quorum(client: Client, nodes: Sequence[Member]) -> tuple[Member, Quorum]:
+async def _settled_quorum(client: Client, node: Member) -> Quorum:
     """Wait briefly for silent log servers, because that of a new node restarts after the node has joined."""
     end = time.monotonic() + SERVICE_TIMEOUT
     while time.monotonic() < end:
         with contextlib.suppress(Unavailable):
-            node, quorum = await _first_answer(client, nodes)
+            quorum = await _quorum(client, node)
             if not (quorum.is_lost and quorum.silent):
-                return node, quorum
+                return quorum
         await asyncio.sleep(POLL_INTERVAL)
-    return await _first_answer(client, nodes)
-
-
-async def _first_answer(client: Client, nodes: Sequence[Member]) -> tuple[Member, Quorum]:
-    """The first node that reports the quorum, and its answer.
-
-    Raises CommandFailed if all nodes have an earlier release, and StorageFault.
-    """
-    for node in nodes:
-        with contextlib.suppress(OtherRelease):
-            return node, await _quorum(client, node)
-    raise CommandFailed("no node in service runs a release with this command; upgrade a node")
+    return await _quorum(client, node)
 
 
 async def _quorum(client: Client, node: Member) -> Quorum:

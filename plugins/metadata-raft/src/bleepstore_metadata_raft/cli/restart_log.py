@@ -14,7 +14,6 @@ from bleepstore.terminal import DONE, CommandFailed, Line, add_json_option, coun
 from bleepstore_metadata_raft.cli.cluster_client import POLL_INTERVAL, client_of, status_of
 from bleepstore_metadata_raft.log.log_contract import Generation
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.startup.log_recovery import LogPosition, ask_position
 from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, NodeStatus
 
@@ -49,7 +48,7 @@ async def _restart(settings: Settings, *, force: bool, as_json: bool) -> None:
     with client_of(settings) as (client, known):
         status = await status_of(client, known)
         nodes = _answering(status, force=force)
-        positions = {node: await _position(client, node) for node in nodes}
+        positions = {node: await ask_position(client, node.member) for node in nodes}
         source = choose_source(positions, force=force)
         check_servers(positions, source)
         generation = Generation(
@@ -86,14 +85,6 @@ def _answering(status: ClusterStatus, *, force: bool) -> Sequence[NodeStatus]:
             "--force if they are lost"
         )
     return nodes
-
-
-async def _position(client: Client, node: NodeStatus) -> LogPosition:
-    """Ask a node for its position in the log. Raises StorageFault."""
-    try:
-        return await ask_position(client, node.member)
-    except OtherRelease as fault:
-        raise CommandFailed(f"all nodes must be running this release: {fault}") from fault
 
 
 def choose_source(positions: Mapping[NodeStatus, LogPosition], *, force: bool) -> NodeStatus:
@@ -141,7 +132,9 @@ async def _wait_for_service(client: Client, nodes: Sequence[NodeStatus]) -> list
     """Wait until a node is in service, and each of the others is too or has failed. Returns the failed."""
     end = time.monotonic() + SERVICE_TIMEOUT
     while True:
-        answers = await asyncio.gather(*(_position(client, node) for node in nodes), return_exceptions=True)
+        answers = await asyncio.gather(
+            *(ask_position(client, node.member) for node in nodes), return_exceptions=True
+        )
         positions = [answer for answer in answers if isinstance(answer, LogPosition)]  # a node may be busy
         waiting = {node.id for node in nodes} - {position.id for position in positions if position.in_service}
         failed = [position.id for position in positions if position.has_failed]

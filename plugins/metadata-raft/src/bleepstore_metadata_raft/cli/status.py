@@ -40,7 +40,9 @@ def run(options: Namespace) -> int:
     status, problems, advice = asyncio.run(_ask(options.settings))
     if options.json:
         listed = [{"id": problem.id, **asdict(problem), "node": node} for node, problem in problems]
-        print_json({**asdict(status), "problems": listed}, indent=2)
+        facts = asdict(status)
+        del facts["too_old"]  # the problems name these nodes
+        print_json({**facts, "problems": listed}, indent=2)
     else:
         uses_postgres = options.settings.sections["cluster"].log == "postgres"
         print_result(*describe(status, uses_postgres=uses_postgres), *advice, *_problem_lines(problems))
@@ -61,7 +63,7 @@ async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Probl
     checked = with_backup_problems(shares.with_problems(nodes))
     problems = [(node.node, problem) for node in checked for problem in node.problems]
     if status.other_stores and not any(problem.kind == SEPARATE_STORES for _, problem in problems):
-        problems.append((answering[0].id, separate_stores(status.other_stores)))  # it may run release 0.6
+        problems.append((answering[0].id, separate_stores(status.other_stores)))  # its own check may be older
     problems.sort(key=lambda pair: pair[1].severity != "critical")
     advice = [*_third_copy(status, replicas), *warnings(status, settings, keeps_files=keeps_files)]
     return _with_shares(status, nodes, shares), problems, advice
@@ -137,6 +139,5 @@ def _log(status: ClusterStatus, *, uses_postgres: bool) -> str:
     if log is None:
         return "log: does not answer, because it is electing a leader or has no majority"
     size = f"{log['size'] / 1_000_000:.1f} MB, entries {log['first']} to {log['last']}"
-    # Older releases report "" for a member without a name.
-    members = ", ".join(sorted(filter(None, log["members"])))
+    members = ", ".join(sorted(log["members"]))
     return f"log: {size}, kept by {members or 'unknown nodes'}, led by {log['leader'] or 'no node yet'}"

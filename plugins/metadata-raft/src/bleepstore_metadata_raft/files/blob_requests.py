@@ -8,8 +8,8 @@
 | `GET /labels/NAME` | return the label of a copy in hex, or nothing |
 | `GET /blobs/NAME?size=&start=&length=` | return a range, after checking all of its blocks |
 | `DELETE /blobs/NAME` | delete a copy that belongs to no object |
-| `POST /held` | return which of these blobs this node keeps for these members, or with `any`: has now |
-| `POST /held` with `verify` | the same, but read the copies, and say so. See ``copy_search`` |
+| `POST /held` with `any` | return which of these blobs this node has now |
+| `POST /held` with `verify` | return those that it promises. If true, read them first. See ``copy_search`` |
 | `GET /in-flight` | return the names of writes that are not committed yet |
 | `GET /at-work` | return those of them that a living process writes |
 """
@@ -88,21 +88,23 @@ class BlobRequests:
     async def _held(self, incoming: Incoming) -> Answer:
         question = await incoming.question()
         is_promise = not question.get("any")
+        if is_promise and "verify" not in question:
+            # Only releases before 0.8 omit `verify`. They delete their copies after any promise.
+            raise Unavailable("this node promises no copies to a release older than 0.8; upgrade that node")
         if is_promise and question["members"] != self._backend.membership.number:
             raise Unavailable("this node has a different member list")
         if is_promise and not self._backend.copies.sharing.is_ruled_out:
             raise Unavailable("other nodes may use the same storage as this one")
         blobs = [Blob(name=_name(name), size=int(size)) for name, size in question["blobs"]]
 
-        # Releases up to 0.7 do not send `verify`. They delete their copies after any promise.
-        if not is_promise or question.get("verify") is False:
+        if not is_promise or not question["verify"]:
             return as_json(await self._present(blobs, is_promise=is_promise))
 
         async def verified() -> bytes:
             staying = [blob for blob in blobs if blob.name not in self._backend.being_deleted]
             intact = [blob async for blob in in_turns(staying) if await self._is_intact(blob)]
             names = await self._present(intact, is_promise=True)
-            return as_json({"verified": names} if "verify" in question else names)
+            return as_json({"verified": names})
 
         return with_spaces(verified)
 

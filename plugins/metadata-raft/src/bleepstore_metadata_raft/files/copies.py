@@ -264,7 +264,7 @@ class Copies:
             return own_label
 
         for member in self.in_service(name):
-            with contextlib.suppress(StorageFault):  # earlier releases do not know the request
+            with contextlib.suppress(StorageFault):
                 hex_label = await self._client.ask(member, "GET", f"/labels/{name}")
                 if hex_label:
                     return bytes.fromhex(hex_label)

@@ -11,12 +11,9 @@ from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.files.free_space import SMALL_FILE, UNLIMITED
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 
 MAX_AGE = 1.0
 """Seconds after which a node is asked again."""
-RETRY = 10.0
-"""Seconds after which a full node of an earlier release gets a file again. It cannot be asked."""
 PLENTY = 16 * 1024**3
 """A node with this many available bytes is not asked again before it refuses a copy."""
 ANSWER_WAIT = 2.0
@@ -32,7 +29,6 @@ class PeerSpace:
         self._with_emergency: dict[str, int] = {}
         """The available bytes of each node, including its emergency space. See ``free_space``."""
         self._expires: dict[str, float] = {}
-        self._refused_at: dict[str, float] = {}
         self._answering: set[str] = set()
         """The nodes that have answered the last question."""
         self._asking: dict[str, asyncio.Task[None]] = {}
@@ -49,7 +45,6 @@ class PeerSpace:
         """Record that a node has refused a copy for lack of space."""
         self._available[member.id] = self._with_emergency[member.id] = 0
         self._expires[member.id] = 0.0
-        self._refused_at[member.id] = monotonic()
 
     async def ask(self, members: Iterable[Member]) -> None:
         """Renew the old answers of these nodes now."""
@@ -75,9 +70,6 @@ class PeerSpace:
             available = int(answer["bytes"])
             with_emergency = int(answer["last"])
             self._answering.add(member.id)
-        except OtherRelease:
-            has_just_refused = monotonic() < self._refused_at.get(member.id, -RETRY) + RETRY
-            available = with_emergency = 0 if has_just_refused else UNLIMITED
         except StorageFault:
             available = with_emergency = UNLIMITED  # a write will find that it does not answer
             self._answering.discard(member.id)

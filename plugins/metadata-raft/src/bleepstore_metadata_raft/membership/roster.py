@@ -44,11 +44,11 @@ class Roster:
         self.serving: frozenset[str] = frozenset()
         """The nodes in service."""
         self.draining: frozenset[str] = frozenset()
-        """The members whose last heartbeat says that they are drained. Older releases ignore it."""
+        """The members whose last heartbeat says that they are drained."""
         self.healed: dict[str, list[str]] = {}
         """For each member, the dead members whose copies it has replaced, from its last heartbeat.
 
-        Members with a release that cannot heal are missing. Such a release also ignores the value.
+        A member is missing if that heartbeat has no such list, as in logs of releases up to 0.6.
         """
         self.chosen = ""
         """The node that runs the tasks for the whole store: the first one in service by name."""

@@ -17,7 +17,6 @@ from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.network.internal_http.server import Answer, Incoming, Routes, as_json
 
 
@@ -41,8 +40,6 @@ async def ask_to_unwrap(client: Client, members: Sequence[Member], key: DataKey)
     async def ask(member: Member) -> KeyAnswer:
         try:
             reason = await client.ask(member, "POST", "/unwrap", question)
-        except OtherRelease:
-            return KeyAnswer(node=member.id, result="unknown")
         except StorageFault as fault:
             return KeyAnswer(node=member.id, result="silent", reason=str(fault).removeprefix(f"{member}: "))
         return KeyAnswer(node=member.id, result="no" if reason else "yes", reason=reason)

@@ -1,4 +1,4 @@
-"""Reports peers that belong to another store. Release 0.6 founded such stores from some configurations."""
+"""Reports peers that belong to another store."""
 
 from __future__ import annotations
 

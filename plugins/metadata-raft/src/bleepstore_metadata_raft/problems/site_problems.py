@@ -30,14 +30,14 @@ async def site_problems(services: Services) -> Iterable[Problem]:
 def _waiting(announcement: SiteAnnouncement) -> Iterator[Problem]:
     if announcement.is_waiting:
         awaited = ", ".join(announcement.awaited)
-        reason = f"these nodes run an earlier release or are down: {awaited}" if awaited else ""
+        reason = f"these nodes are down: {awaited}" if awaited else ""
         yield Problem(
             kind="placement-waiting",
             severity="warning",
             text="The node's `cluster.weight` and `cluster.zone` settings have no effect yet, because "
             f"{reason or 'the nodes are still agreeing on them'}.",
-            remedy="Upgrade and start all nodes, or remove those that will not return. The settings then "
-            "take effect automatically.",
+            remedy="Start all nodes, or remove those that will not return. The settings then take "
+            "effect automatically.",
         )
 
 

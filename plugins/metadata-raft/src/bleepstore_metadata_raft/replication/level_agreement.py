@@ -67,8 +67,7 @@ class LevelAgreement:
     def heartbeat_values(self) -> dict[str, int]:
         """Values for the next heartbeat.
 
-        The level is at least :data:`PACKED_LEVEL`: all releases with clusters support it, and it makes the
-        log faster.
+        The level is at least :data:`PACKED_LEVEL`: every node supports it, and it makes the log faster.
         """
         now = clock()
         reached = self._replica.level

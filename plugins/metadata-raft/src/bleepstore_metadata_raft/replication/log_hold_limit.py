@@ -8,17 +8,14 @@ from __future__ import annotations
 import asyncio
 import logging
 import shutil
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from time import monotonic
 
-from bleepstore.problems import NodeStatus, Problem
+from bleepstore.problems import Problem
 from bleepstore.sqlite.disk_reserve import nearly_full_below
-from bleepstore.storage import StorageFault
 from bleepstore.terminal import format_bytes
 
 from bleepstore_metadata_raft.log.log_contract import Log, LogStatus, LogUnavailable
-from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.replication.log_holds import Holds
 from bleepstore_metadata_raft.replication.log_retention import first_within
@@ -26,8 +23,6 @@ from bleepstore_metadata_raft.replication.log_role import log_folder
 
 INTERVAL = 1.0
 """Seconds between two checks."""
-ASK_INTERVAL = 10.0
-"""Seconds between two questions to a node of an earlier release, which runs all its checks for each."""
 POSTGRES_EXTRA_BYTES = 10 * 1024**3
 """Maximum bytes that holds add to a log in PostgreSQL, whose free space the nodes cannot measure."""
 REMEDY = (
@@ -57,8 +52,6 @@ class HoldLimit:
         """The nodes whose holds are given up now."""
         self._reasons: dict[str, str] = {}
         """Why each node has lost a hold. Truncation ends the cause, but the node has not joined by then."""
-        self._full_old_nodes: set[str] = set()
-        self._next_question = 0.0
 
     def limit(self, durable: int) -> int:
         """Lower the index up to which the log may be truncated, so that held entries are kept."""
@@ -125,34 +118,13 @@ class HoldLimit:
             return f"the log in PostgreSQL exceeds cluster.log_bytes by {format_bytes(POSTGRES_EXTRA_BYTES)}"
         keepers = {node: report for node, report in reports.items() if node in status.keepers}
         full = {node for node, report in keepers.items() if report.is_nearly_full}
-        old_nodes = {node for node, report in keepers.items() if report.is_nearly_full is None}
-        if old_nodes and not full:
-            full = await self._find_full_old_nodes(old_nodes)
         return ", and ".join(f"the disk of {node} is nearly full" for node in sorted(full))
-
-    async def _find_full_old_nodes(self, nodes: Collection[str]) -> set[str]:
-        """Up to release 0.6, only the problems of a node show that its disk is nearly full."""
-        if monotonic() >= self._next_question:
-            members = [member for member in self._client.membership.others if member.id in nodes]
-            await asyncio.gather(*map(self._ask_old_node, members))
-            self._next_question = monotonic() + ASK_INTERVAL
-        return self._full_old_nodes.intersection(nodes)
-
-    async def _ask_old_node(self, member: Member) -> None:
-        try:
-            status = NodeStatus.from_json(await self._client.ask(member, "GET", "/problems"))
-        except StorageFault:
-            return  # its last answer stays valid
-        self._full_old_nodes.discard(member.id)
-        for problem in status.problems:
-            if problem.kind in ("disk-nearly-full", "disk-full") and problem.subject == "metadata":
-                self._full_old_nodes.add(member.id)
 
     def problems(self) -> Iterator[Problem]:
         """A problem for each node that has lost a hold, and is not in service yet."""
-        # One node reports for all. The node that runs the tasks of the store may have an earlier release.
+        # One node reports for all.
         reports = self._holds.reports().items()
-        reporters = [node for node, report in reports if report.serving and report.is_nearly_full is not None]
+        reporters = [node for node, report in reports if report.serving]
         if reporters and min(reporters) != self._client.membership.me.id:
             return
         for node, reason in sorted(self._reasons.items()):

@@ -2,7 +2,7 @@
 
 A node that copies a database or catches up has a *hold*: the entries after some index are kept for it, even
 beyond ``cluster.log_bytes``. All nodes learn of it from the node's messages, and report no higher ``durable``
-index in their heartbeats. So it does not matter which node truncates the log, or which release it runs.
+index in their heartbeats. So it does not matter which node truncates the log.
 
 A hold ends when the node enters service, sends no messages, or makes no progress. ``log_hold_limit`` also
 ends it if the log lacks space.
@@ -51,8 +51,8 @@ class NodeReport:
     serving: bool
     copy_index: int | None = None
     """See :attr:`CopyProgress.index`."""
-    is_nearly_full: bool | None = None
-    """Whether the disk of its log is nearly full. ``None``: its release does not report this."""
+    is_nearly_full: bool = False
+    """Whether the disk of its log is nearly full."""
     is_log_full: bool = False
     """Its log server, or PostgreSQL, has refused entries for lack of space."""
 

@@ -1,9 +1,9 @@
 """Messages between nodes outside the log: the last applied entry, and the state of the log on each node.
 
 - A *report* goes to all nodes, at least every :data:`INTERVAL`. It reveals lag, lost entries, wrong clocks
-  and faults of disks. It also names the node's inbox, which earlier releases ignore.
+  and faults of disks. It also names the node's inbox.
 - A *receipt* goes to the inbox of a node whose entry was just applied, because only its clients wait for
-  that. If this node has named no inbox, as in release 0.6 or with PostgreSQL, a report is sent instead.
+  that. If this node has named no inbox, as with PostgreSQL, a report is sent instead.
 
 Any message may be lost. The next report then replaces it.
 """
@@ -26,6 +26,8 @@ INTERVAL = 0.5
 """Seconds after which a node sends a report even if nothing has changed."""
 RECEIPT_FIELDS = 3
 """A receipt has only the first fields of a report: node, disk and last applied entry."""
+REPORT_FIELDS = 11
+"""A later release may append fields. A shorter report is from a node that is too old, and is ignored."""
 NO_QUORUM = "no majority of the nodes is reachable"
 CANNOT_WRITE = "the Raft log cannot be written on {nodes}: {fault}"
 
@@ -49,7 +51,7 @@ class NodeMessages:
         self._faults: dict[str, str] = {}
         """The reasons why nodes cannot write the log, by id."""
         self._inboxes: dict[str, tuple[str, str]] = {}
-        """The run and the inbox of other nodes, by id. Another run of a node may have another release."""
+        """The run and the inbox of other nodes, by id."""
         self._due_receipts: set[str] = set()
         """The inboxes of the nodes that wait for a receipt."""
         self._is_report_due = False
@@ -124,7 +126,7 @@ class NodeMessages:
         fields = decode(message)
         if len(fields) == RECEIPT_FIELDS:
             self._receive_receipt(*fields)
-        else:
+        elif len(fields) >= REPORT_FIELDS:
             self._receive_report(fields)
 
     def _receive_receipt(self, node: str, disk: str, applied: int) -> None:
@@ -136,11 +138,8 @@ class NodeMessages:
             self._received(now)
 
     def _receive_report(self, fields: tuple[Any, ...]) -> None:
-        node, disk, applied, serving, time_there, *more = fields
-        fault = more[0] if more else ""  # older releases send no fault, and do not check the log
-        has_passed = more[1] if len(more) > 1 else True
-        copy_index, is_nearly_full = more[2:4] or (None, None)  # release 0.6 neither sends nor reads them
-        run, inbox = more[4:6] or ("", "")
+        node, disk, applied, serving, time_there, fault, has_passed = fields[:7]
+        copy_index, is_nearly_full, run, inbox = fields[7:REPORT_FIELDS]
         report = NodeReport(
             applied=applied,
             serving=serving,

@@ -56,7 +56,7 @@ NODE = "cluster_node"
 CHAIN = "cluster_chain"
 """The row of ``notes`` with the hash of all entries so far."""
 LAST_ENTRY = "cluster_entry"
-"""The row of ``notes`` with index and hash of the last entry. Earlier releases do not update it."""
+"""The row of ``notes`` with index and hash of the last entry. Up to 0.3, it is missing or stale."""
 GENERATION = "cluster_log"
 """The row of ``notes`` with the generation of the log, unless it is the first."""
 GENERATION_LEVEL = 11

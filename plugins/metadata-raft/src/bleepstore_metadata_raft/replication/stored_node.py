@@ -41,11 +41,10 @@ class StoredNode:
 
 def is_own_store(database: Path, answer: Mapping[str, Any]) -> bool:
     """Whether the status of another node may be of the store of this database, as far as that is known."""
-    if answer.get("log_name", "") != recorded_log_name(database):
+    if answer["log_name"] != recorded_log_name(database):
         return False
     node = stored_node(database)
-    # Release 0.6 does not send the id of its store.
-    return not node.is_member or answer.get("store", node.store) == node.store
+    return not node.is_member or answer["store"] == node.store
 
 
 def stored_node(database: Path) -> StoredNode:

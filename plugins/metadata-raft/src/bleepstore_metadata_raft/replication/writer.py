@@ -496,7 +496,6 @@ class LogWriter(CommandQueue):
         """Pass a note to the parts that track the members. Raises Diverged, IdTaken and Removed."""
         note = applied.entry.note
         self._levels.process_note(note)
-        self.announcement.process_note(note)
         self.service.process_note(
             applied.index, note, clock(), mine=is_mine, valid=applied.valid, serving=applied.serving
         )
@@ -549,7 +548,7 @@ class LogWriter(CommandQueue):
         """Add the state of this node to a note, if it is a heartbeat or puts the node in service."""
         if note["kind"] in ("beat", "in"):
             note.update(self.announcement.heartbeat_values())
-            # Even an empty list tells the others that this release can heal.
+            # Without a list, even an empty one, no node would heal: see `older_members`.
             note["healed"] = []
         if note["kind"] == "beat":
             note["hash"] = self.replica.hash(note["applied"])

@@ -8,7 +8,7 @@ So the node waits until one of these is true:
   ``cluster.discovery`` is not ``static``, nobody knows all peers, and three newcomers are enough.
 
 While it waits for the second case, the node answers ``GET /newcomer`` on ``cluster.bind_addr``. A peer that
-has decided, or runs release 0.6, does not. Its NATS server then shows which log it has chosen.
+has decided does not. Its NATS server then shows which log it has chosen.
 
 A node with data never joins a log that began without this data, because the log would replace it.
 """
@@ -19,7 +19,6 @@ import asyncio
 import contextlib
 import math
 from collections.abc import Mapping, Sequence
-from time import monotonic
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import StorageFault
@@ -30,6 +29,7 @@ from bleepstore_metadata_raft.log.nats.nats_greeting import TlsWatch
 from bleepstore_metadata_raft.log.nats.nats_tls import nats_tls
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity, id_of
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.network.node_discovery import Discovery, join_address, split_address
 from bleepstore_metadata_raft.network.start_wait import StartWait
@@ -43,9 +43,6 @@ from bleepstore_metadata_raft.startup.newcomers import Newcomer, Newcomers
 from bleepstore_metadata_raft.startup.start_check import StartCheck
 from bleepstore_metadata_raft.startup.waiting_server import WaitingServer
 from bleepstore_metadata_raft.status.cluster_status import Answer, ask_statuses, is_same_store
-
-MEMBER_START = 15.0
-"""Seconds between the start of a member's NATS server and its first answer as a member, at most."""
 
 SEVERAL_STORES = (
     "the nodes at {addresses} belong to different stores; stop the nodes of the stores that this node should "
@@ -109,8 +106,6 @@ class FirstStart:
         self._me = Newcomer(name=identity.full, address=address, data=node.data, log_name=log_name)
         self._newcomers = Newcomers(client, self._me, is_open=self._is_open)
         self._peer_has_data = False
-        self._first_seen: dict[str, float] = {}
-        """The time at which each NATS server was found, by its name."""
         self._wait = StartWait()
         self._tls_watch = TlsWatch((), nats_tls(cluster))
         """Logs the cause if the NATS server of a peer is silent only because of ``cluster.tls.log``."""
@@ -172,6 +167,9 @@ class FirstStart:
     # --- joining a store ------------------------------------------------------------------------------------
 
     async def _join(self, members: Mapping[str, Answer]) -> LogPlan:
+        # A node may have started since the last ``StartCheck``.
+        if too_old := [address for address, answer in members.items() if is_too_old(answer)]:
+            raise MetadataFailed(old_nodes_message(too_old))
         first, *further = members.values()
         if not all(is_same_store(first, answer) for answer in further):
             raise _MustWait(SEVERAL_STORES.format(addresses=", ".join(members)))
@@ -184,14 +182,14 @@ class FirstStart:
         ids = {member["id"] for member in known}
         addresses = {*members, *(member["address"] for member in known)}
         for server in await find_log_servers(self._cluster, addresses):
-            if id_of(server.name) in ids and server.log_name == first.get("log_name", ""):
+            if id_of(server.name) in ids and server.log_name == first["log_name"]:
                 return server.plan_to_join()
         raise _MustWait(NO_LOG_SERVER.format(addresses=", ".join(members)))
 
     async def _check_members(self, members: Mapping[str, Answer]) -> None:
         """Refuse members that lack this node's data. The replica would too, but their log may be down."""
         for address, answer in members.items():
-            if answer.get("store", self._node.store) != self._node.store:
+            if answer["store"] != self._node.store:
                 raise MetadataFailed(OTHER_LOG)
             with contextlib.suppress(StorageFault):
                 position = await ask_position(self._client, Member("", address))
@@ -245,16 +243,11 @@ class FirstStart:
         if self._database_log is not None:
             return []
         servers = await find_log_servers(self._cluster, addresses)
-        if starting := [server.address for server in servers if self._may_be_member(server)]:
+        if too_old := [server.address for server in servers if server.is_too_old]:
+            raise MetadataFailed(old_nodes_message(too_old))
+        if starting := [server.address for server in servers if server.is_of_member]:
             raise _MustWait(STARTING.format(addresses=", ".join(starting)))
         return servers
-
-    def _may_be_member(self, server: LogServer) -> bool:
-        if server.is_of_member is not None:
-            return server.is_of_member
-        # Release 0.7 does not tell. With static peers, the new servers wait for that one in any case.
-        first_seen = self._first_seen.setdefault(server.name, monotonic())
-        return self._is_open and monotonic() < first_seen + MEMBER_START
 
     def _propose_name(self, peers: Mapping[str, Newcomer], servers: Sequence[LogServer]) -> None:
         """Adopt the name of a running server, or else the oldest name, which a late node cannot change."""

@@ -17,7 +17,6 @@ from bleepstore.metadata import MetadataFailed
 from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
 from bleepstore_metadata_raft.log.nats.nats_connection import (
     FAULTS,
-    REFUSED,
     close,
     connect,
     refuses_password,
@@ -147,8 +146,10 @@ class LogServer:
     """``host:port`` of the node's internal HTTP."""
     is_clustered: bool
     log_name: str
-    is_of_member: bool | None
-    """Whether the node was a member at its start. ``None``: it runs release 0.7 or earlier."""
+    is_of_member: bool
+    """Whether the node was a member at its start."""
+    is_too_old: bool
+    """It has no tags, so a release before 0.8 has started it."""
 
     def plan_to_join(self) -> LogPlan:
         if self.is_clustered:
@@ -170,26 +171,24 @@ async def find_log_servers(cluster: ClusterSettings, addresses: Iterable[str]) -
             address=address,
             is_clustered="cluster" in greeting,
             log_name=names[0] if names else "",
-            is_of_member=MEMBER_TAG in tags if tags else None,
+            is_of_member=MEMBER_TAG in tags,
+            is_too_old=not tags,
         )
 
     servers = await asyncio.gather(*map(find, sorted(addresses)))
     return [server for server in servers if server is not None]
 
 
+async def has_old_log_server(cluster: ClusterSettings, address: str) -> bool:
+    """Whether a release before 0.8 runs a NATS server on the node at ``address``."""
+    if cluster.log != "nats":
+        return False
+    return any(server.is_too_old for server in await find_log_servers(cluster, [address]))
+
+
 async def _describe(cluster: ClusterSettings, server: str) -> tuple[Mapping[str, Any], Sequence[str]]:
     """The greeting and the tags of a NATS server. Raises LogUnavailable, and the faults of NATS."""
-    sign_in = partial(connect, (server,), password=_password(cluster), tls=nats_tls(cluster))
-    try:
-        client = await sign_in(user=SYSTEM_USER)
-    except LogUnavailable as error:
-        if REFUSED not in str(error).lower():
-            raise
-        # The first releases have neither this user nor tags.
-        client = await sign_in(user=USER)
-        await close(client)
-        return server_info(client), ()
-
+    client = await connect((server,), user=SYSTEM_USER, password=_password(cluster), tls=nats_tls(cluster))
     try:
         greeting = server_info(client)
         answer = await client.request(ABOUT_SERVER.format(greeting["server_id"]), timeout=TIMEOUT)

@@ -24,6 +24,7 @@ from bleepstore_metadata_raft.log.log_contract import Generation, Log, LogUnavai
 from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.replication.replica import SET_ASIDE, OtherStore
 from bleepstore_metadata_raft.replication.writer import LogWriter
 from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy, keep_replaced
@@ -62,22 +63,21 @@ class LogPosition:
     """It has applied entries that the log lacks."""
     needs_new_log: bool
     """It has stopped because of the log, or needs entries that neither the log nor a node provides."""
-    store: str = ""
-    """The id of its store. Release 0.7 sends neither this field nor the following ones."""
-    log_name: str = ""
-    offers_server: bool = True
+    store: str
+    """The id of its store."""
+    log_name: str
+    offers_server: bool
     """It would run a server of a new log."""
-    servers_needed: int = 0
+    servers_needed: int
     """The number of such nodes without which a new log elects no leader."""
 
 
 async def ask_position(client: Client, member: Member) -> LogPosition:
-    """Ask a member for its position in the log.
-
-    Raises StorageFault, also for a node of an earlier release.
-    """
+    """Ask a member for its position in the log. Raises StorageFault."""
     answer = await ask_status(client, member, "/log")
-    names = [field.name for field in fields(LogPosition) if field.name in answer]
+    names = [field.name for field in fields(LogPosition)]
+    if not answer.keys() >= set(names):
+        raise OtherRelease(f"{member} runs a release older than 0.8")
     return LogPosition(**{name: answer[name] for name in names})
 
 
@@ -205,7 +205,7 @@ class LogRecovery:
     def _is_of_this_log(self, position: LogPosition) -> bool:
         """The nodes of another store say nothing about this log, and their metadata is no substitute."""
         replica = self._writer.replica
-        is_other_store = replica.joined and position.store not in ("", replica.store_id)
+        is_other_store = replica.joined and position.store != replica.store_id
         return position.log_name == self._log.name and not is_other_store
 
     async def _halt_if_necessary(self) -> None:

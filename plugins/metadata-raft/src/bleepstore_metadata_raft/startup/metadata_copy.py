@@ -24,6 +24,7 @@ from bleepstore.storage import StorageFault, Unavailable
 from bleepstore.storage.disk_files import sync_folder
 
 from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.replication.database_check import DamageFound, check_database, is_damaged
 from bleepstore_metadata_raft.replication.log_holds import STALL, CopyProgress
@@ -69,7 +70,7 @@ async def _copy_if_intact(database: Path, target: Path) -> None:
     """
     try:
         await asyncio.to_thread(_copy, database, target)
-        await check_database(target)  # release 0.5 would not compare the rows
+        await check_database(target)
         # A scrub also finds rows that contradict each other.
         if Problems(database.parent).recorded(DAMAGED_METADATA) and (
             found := await Scan(target).find_damage()
@@ -172,6 +173,8 @@ async def _fetch(
     client: Client, member: Member, path: str, is_source: SourceCheck, target: Path, progress: CopyProgress
 ) -> None:
     status = await ask_status(client, member)  # this passes over a hanging node quickly
+    if is_too_old(status):
+        raise Unavailable(old_nodes_message([member.address]))
     if not await asyncio.to_thread(is_source, status):
         raise Unavailable(f"{member} belongs to a different store")
     index = status["applied"]
@@ -179,7 +182,7 @@ async def _fetch(
     async with _while_answering(client, member):
         await _download(client, member, path, target, lambda: progress.begin_step(index, STALL))
     progress.begin_step(index, COPY_TIMEOUT)
-    if await is_damaged(target):  # earlier releases do not check all of their copy
+    if await is_damaged(target):
         raise Unavailable(f"{member}: its metadata is damaged")
     progress.begin_step(index, COPY_TIMEOUT)
 

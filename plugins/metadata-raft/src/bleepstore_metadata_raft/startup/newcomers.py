@@ -12,6 +12,7 @@ from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import id_of
+from bleepstore_metadata_raft.membership.old_nodes import old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.network.internal_http.server import Incoming, as_json
 from bleepstore_metadata_raft.status.cluster_status import ask_status
@@ -36,7 +37,7 @@ class Newcomer:
     proposal: str = ""
     """``clustered``, or the name of the keeper. Empty until all of its peers have answered."""
     log_name: str = ""
-    """The name that it proposes for the log. Release 0.7 sends none, and can use none."""
+    """The name that it proposes for the log."""
     peers: Sequence[str] = ()
     """The addresses of the newcomers that have answered it."""
 
@@ -67,7 +68,7 @@ class Newcomers:
             self.learned |= set(addresses) - {self._me.address}
 
     async def ask(self, addresses: Sequence[str]) -> dict[str, Newcomer]:
-        """The newcomers that answer, by address."""
+        """The newcomers that answer, by address. Raises MetadataFailed if one is too old."""
         answers = await asyncio.gather(*map(self._ask, addresses))
         peers = {address: peer for address, peer in zip(addresses, answers, strict=True) if peer is not None}
         self._me.peers = sorted({peer.address for peer in peers.values()})
@@ -83,13 +84,15 @@ class Newcomers:
             answer = await ask_status(self._client, Member("", address), path)
         except StorageFault:
             return None
+        if "log_name" not in answer:  # every release since 0.8 sends it
+            raise MetadataFailed(old_nodes_message([address]))
         return Newcomer(
             name=answer["name"],
             address=answer["address"],
             data=answer["data"],
             proposal=answer["proposal"],
-            log_name=answer.get("log_name", ""),
-            peers=answer.get("peers", ()),
+            log_name=answer["log_name"],
+            peers=answer["peers"],
         )
 
     def check(self, peers: Mapping[str, Newcomer]) -> None:

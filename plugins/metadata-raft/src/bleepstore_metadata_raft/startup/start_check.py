@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret
 from bleepstore_metadata_raft.status.cluster_status import Answer, ask_status
@@ -37,30 +38,36 @@ class StartCheck:
         identity: Identity,
         others: Callable[[], Awaitable[Iterable[str]]],
         refuses: Callable[[str], Awaitable[bool]],
+        has_old_log_server: Callable[[str], Awaitable[bool]],
     ) -> None:
         """Prepare the check of a starting node.
 
         ``others``: addresses of the other nodes that are known. ``refuses``: whether the NATS server of a
         node refuses the password of this one; that server answers before the node does.
+        ``has_old_log_server``: whether a release before 0.8 has started that server.
         """
         self._client = client
         self._identity = identity
         self._others = others
         self._refuses = refuses
+        self._has_old_log_server = has_old_log_server
         self._reported: set[str] = set()
         self.is_member = False
         """Whether another node has answered, and has named this one as a member."""
 
-    async def check(self, *, asks_itself: bool) -> None:
+    async def check(self, *, asks_itself: bool, is_starting: bool = True) -> None:
         """Ask all known nodes, and those that they name. Raises MetadataFailed if this node may not start.
 
         ``asks_itself``: also ask at this node's own address. This node does not answer there yet, so an
-        answer comes from another server.
+        answer comes from another server. ``is_starting``: a node that already serves continues next to a
+        node that is too old.
         """
         me = self._client.membership.me.address
         known = {me, *await self._others()}
         others = known - {me}
         refused = set[str]()
+        silent = set[str]()
+        too_old = set[str]()
         asked = set[str]() if asks_itself else {me}
         while addresses := sorted(known - asked):
             asked.update(addresses)
@@ -69,7 +76,11 @@ class StartCheck:
             ):
                 if isinstance(answer, OtherSecret):
                     refused.add(address)
-                elif answer is not None:
+                elif answer is None:
+                    silent.add(address)
+                else:
+                    if is_too_old(answer):
+                        too_old.add(address)
                     has_own_disk = (answer["id"], answer.get("disk")) == (
                         self._identity.id,
                         self._identity.disk,
@@ -81,6 +92,11 @@ class StartCheck:
                         member.get("id") == self._identity.id for member in answer["members"]
                     )
                     known.update(member["address"] for member in answer["members"])
+        if is_starting:
+            too_old |= await self._with_old_log_server(silent - {me})
+            if too_old:
+                raise MetadataFailed(old_nodes_message(too_old))
+
         # If only a few nodes refuse, their secret is wrong and not that of this node.
         # The peers may include addresses without a node, so the members are also counted alone.
         members = {member.address for member in self._client.membership.others} & others
@@ -89,6 +105,11 @@ class StartCheck:
         for address in sorted(refused - self._reported):
             log.error("the node at %s has a different cluster.secret and cannot join", address)
         self._reported |= refused
+
+    async def _with_old_log_server(self, addresses: Collection[str]) -> set[str]:
+        """A node that hangs or is still starting does not answer, but its NATS server does."""
+        results = await asyncio.gather(*map(self._has_old_log_server, addresses))
+        return {address for address, is_old in zip(addresses, results, strict=True) if is_old}
 
     async def _ask(self, address: str) -> Answer | OtherSecret | None:
         """The status of a node, or ``None`` if it does not answer."""

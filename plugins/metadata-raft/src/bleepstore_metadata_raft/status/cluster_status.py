@@ -15,6 +15,7 @@ from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
 from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import DEFAULT_SITE, dump_sites, load_sites
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.replication.writer import LogWriter
 
@@ -40,7 +41,7 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
         "in_service": writer.service.is_serving(clock()),
         "applied": writer.service.applied,
         "refusal": writer.refusal or writer.clocks.fault,
-        # Not in ``members``: older releases fail on an unknown value there.
+        # Not in ``members``: each value there must be a field of the receiver's ``NodeStatus``.
         "draining": sorted(membership.draining),
         "healed": membership.healed,
         "sites": dump_sites(membership.sites),
@@ -98,6 +99,8 @@ class ClusterStatus:
     """The fields of ``LogStatus``, or None if the log does not answer."""
     other_stores: Sequence[str] = ()
     """The addresses of configured nodes that belong to another store. They are not in ``nodes``."""
+    too_old: Sequence[str] = ()
+    """The addresses of the members that answer with a release before 0.8."""
 
     @property
     def serving(self) -> Sequence[Member]:
@@ -141,7 +144,8 @@ async def ask_statuses(client: Client, addresses: Iterable[str]) -> dict[str, An
 def is_same_store(one: Answer, other: Answer) -> bool:
     """Whether the statuses of two nodes show that they follow the same log.
 
-    The ids of their stores do not suffice: release 0.6 sends none, and copies of a store have the same id.
+    The ids of their stores do not suffice, because copies of a store have the same id. A node that is too
+    old may send neither ``store`` nor ``log_name``, and must still be recognized as a member to be reported.
     """
 
     def node_ids(answer: Answer) -> set[str]:
@@ -187,6 +191,7 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
         raise Unavailable("; ".join(map(str, faults)) or "no other node is known")
     own = ("id", "address", "in_service", "version", "applied", "refusal")
     current = [answer for answer in answers.values() if answer["in_service"]] or answers.values()
+    # All nodes that answer may be too old, and then lack the following fields.
     draining = {id for answer in current for id in answer.get("draining", ())}
     newest = max(current, key=lambda answer: answer["applied"])
     sites = load_sites(newest.get("sites", {}))
@@ -200,4 +205,5 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
         for id in sorted(answers.keys() | members.keys())
     ]
     log = next((answer["log"] for answer in answers.values() if answer["log"]), None)
-    return ClusterStatus(nodes=nodes, log=log, other_stores=other_stores)
+    too_old = [answer["address"] for answer in answers.values() if is_too_old(answer)]
+    return ClusterStatus(nodes=nodes, log=log, other_stores=other_stores, too_old=too_old)

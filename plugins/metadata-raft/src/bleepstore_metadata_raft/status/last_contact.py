@@ -20,6 +20,7 @@ from bleepstore.storage import StorageFault
 from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.membership.in_service import LEASE, SILENCE, Service
 from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.status.cluster_status import ask_status
 
@@ -79,5 +80,6 @@ class Contact:
             answer = await ask_status(self._client, member)
         except StorageFault:
             return None
-        is_catching_up = answer.get("catching_up", False)  # release 0.7 does not report it
+        # A node that is too old does not say whether it is catching up, so it is not a witness.
+        is_catching_up = is_too_old(answer) or answer["catching_up"]
         return _State(answer["in_service"], answer["applied"], is_catching_up)

@@ -18,9 +18,10 @@ from bleepstore.problems import FileState, NodeStatus, OtherNodes, Problem, Prob
 from bleepstore.storage import StorageFault, Unavailable
 
 from bleepstore_metadata_raft.membership.members import Member
+from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_node_problem
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 from bleepstore_metadata_raft.network.internal_http.server import Answer, Incoming, Routes, as_json
+from bleepstore_metadata_raft.status.cluster_status import ask_status
 
 ANSWER_TIMEOUT = 9.0
 """Seconds in which a node must run its checks and answer."""
@@ -66,12 +67,24 @@ class OtherMembers(OtherNodes):
 
 
 async def ask_problems(client: Client, member: Member) -> NodeStatus:
-    """The status of a member. A node of a release without the list of problems has none."""
+    """The status of a member. If the member is too old, that is its only problem."""
+    is_old, status = await asyncio.gather(_is_too_old(client, member), _ask_problems(client, member))
+    if is_old:
+        return NodeStatus(node=member.id, problems=(old_node_problem(member.id),))
+    return status
+
+
+async def _is_too_old(client: Client, member: Member) -> bool:
+    try:
+        return is_too_old(await ask_status(client, member))
+    except StorageFault:
+        return False
+
+
+async def _ask_problems(client: Client, member: Member) -> NodeStatus:
     try:
         async with asyncio.timeout(ANSWER_TIMEOUT):
             answer = await _ask_while_in_service(client, member)
-    except OtherRelease:
-        return NodeStatus(node=member.id)
     except (StorageFault, TimeoutError) as fault:
         return silent(member, str(fault).removeprefix(f"{member}: ") or "timeout")
     return replace(NodeStatus.from_json(answer), node=member.id)

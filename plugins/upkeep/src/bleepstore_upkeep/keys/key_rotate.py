@@ -87,10 +87,6 @@ async def _check_nodes(services: Services, keyring: Keyring, *, skip_silent: boo
         raise CommandFailed(f"nothing was rotated: {'; '.join(refusals)}")
     if is_new and silent:
         print_error(f"these nodes do not answer, and need the new root key before they start: {silent}")
-    if is_new and (unknown := nodes("unknown")):  # the command worked with these releases, so it goes on
-        print_error(
-            f"these nodes run an earlier release and cannot be checked; they need the new root key: {unknown}"
-        )
 
 
 async def _rotate(keyring: Keyring, *, force: bool) -> tuple[int, Sequence[tuple[DataKey, str]]]:

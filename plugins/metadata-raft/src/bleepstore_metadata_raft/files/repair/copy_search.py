@@ -10,7 +10,7 @@
 # Otherwise two nodes could each delete their copy because the other has one.
 #
 # The last question before a deletion asks the member to *verify* the promised copies: it reads all their
-# bytes. Releases up to 0.7 ignore this and answer with a plain list, so their copies are downloaded instead.
+# bytes.
 
 from __future__ import annotations
 
@@ -19,12 +19,11 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from bleepstore.metadata import MetadataEngine
-from bleepstore.storage import Blob, BlobMissing, Damaged, StorageFault
+from bleepstore.storage import Blob, StorageFault
 from bleepstore.turns import in_turns
 
 from bleepstore_metadata_raft.files.batching import batches
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.files.spread_reader import read_to_end
 from bleepstore_metadata_raft.membership.members import Member
 
 QUESTION = 1000
@@ -58,12 +57,9 @@ class CopySearch:
         verified = set[str]()
         for batch in batches(blobs, QUESTION):
             answer = await self._ask(member, batch, is_promise=True, verify=True)
+            # A list verifies nothing. It comes from a silent member, or from one that is too old.
             if isinstance(answer, dict):
                 verified.update(answer["verified"])
-                continue
-            for blob in batch:
-                if blob.name in answer and await self._can_download(member, blob):
-                    verified.add(blob.name)
         return verified
 
     async def _ask(self, member: Member, blobs: Sequence[Blob], *, is_promise: bool, verify: bool) -> Any:
@@ -77,24 +73,6 @@ class CopySearch:
         except StorageFault:
             self.silent.add(member.id)
             return []
-
-    async def _can_download(self, member: Member, blob: Blob) -> bool:
-        """Whether a member sends its whole copy. It checks each block before it sends it."""
-        if member.id in self.silent:
-            return False
-        try:
-            reader = await self._backend.copies.open_at(member, blob)
-        except (BlobMissing, Damaged):
-            return False
-        except StorageFault:
-            self.silent.add(member.id)
-            return False
-
-        try:
-            await read_to_end(reader)
-        except StorageFault:  # damage in a later block also breaks the transfer
-            return False
-        return True
 
     async def count(self, blobs: Collection[Blob], enough: int, *, without: str = "") -> dict[str, int]:
         """Count each blob's copies on other nodes, up to ``enough``. The member ``without`` is not asked."""

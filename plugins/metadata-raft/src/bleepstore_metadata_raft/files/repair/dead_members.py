@@ -21,5 +21,8 @@ def dead_members(membership: Membership, heal_after: float) -> frozenset[str]:
 
 
 def older_members(membership: Membership) -> list[str]:
-    """The members that have last run a release without healing. No node heals while there is one."""
+    """The members whose last heartbeat in the log has no list ``healed``, as up to release 0.6.
+
+    Such a member has been down since the upgrade of the cluster. No node heals while there is one.
+    """
     return [member.id for member in membership.members if member.id not in membership.healed]

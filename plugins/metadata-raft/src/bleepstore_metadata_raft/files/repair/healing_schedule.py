@@ -14,8 +14,8 @@
 # dead member, when `Healing.repeat` is called, and once a day. If the dead members or the holders change,
 # the pass ends early and healing starts again.
 #
-# This node does not heal while it is out of service itself, or while any member has a release without
-# healing.
+# This node does not heal while it is out of service itself, or while the last heartbeat of any member has
+# no list `healed`: see `older_members`.
 
 from __future__ import annotations
 

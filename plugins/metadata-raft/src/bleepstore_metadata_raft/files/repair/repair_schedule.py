@@ -37,7 +37,6 @@ from bleepstore_metadata_raft.files.repair.copy_count import Progress
 from bleepstore_metadata_raft.files.repair.healing_schedule import Healing
 from bleepstore_metadata_raft.files.repair.repair_round import Repair
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
 
 IDLE_INTERVAL = 24 * 60 * 60.0
 """Seconds between two rounds if there is nothing to repair."""
@@ -318,7 +317,7 @@ class RepairSchedule:
                 except Unavailable:
                     self.backend.copies.notes.remind(id)  # the next poll tries again
                 except StorageFault:
-                    return  # an earlier release, which repeats its rounds without a request
+                    return  # it refuses the request, and fetches the files with its next regular round
 
     async def _request_recount(self, id: str, writes: int) -> bool:
         """Ask a holder to count its files again. Returns whether its note can be deleted.
@@ -337,8 +336,6 @@ class RepairSchedule:
             for member in self._membership.others:
                 if member.id == id:
                     await self.backend.client.ask(member, "POST", "/recount")
-        except OtherRelease:
-            return True  # it does not know the request, and fetches the copies with its next round
         except StorageFault:
             return False
         return True

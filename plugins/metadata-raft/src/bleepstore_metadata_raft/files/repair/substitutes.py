@@ -136,5 +136,5 @@ class Substitutes:
         except StorageFault:
             self._search.silent.add(member.id)
             return False
-        self._healing_space[member.id] = answer.get("healing", 0)
+        self._healing_space[member.id] = answer.get("healing", 0)  # a node that is too old gets no copies
         return True

@@ -68,8 +68,7 @@ def _shared(members: Collection[str]) -> Iterator[Problem]:
             text=f"The node uses the same storage as {_nodes(members)}, so their copies of a file are one "
             "file. The node deletes no surplus copies, and cannot be drained.",
             remedy="Stop all nodes, give each of them its own copy of the whole storage, and start them "
-            "again. Delete nothing from the shared storage. Nodes of release 0.7 or earlier delete objects "
-            "there, so stop those at once.",
+            "again. Delete nothing from the shared storage.",
         )
 
 
@@ -169,7 +168,7 @@ def _healing(healing: Healing, membership: Membership) -> list[Problem]:
             f"The copies on {dead} are not being replaced, because {_nodes(older)} last ran release 0.6 or "
             "earlier."
         )
-        remedy = "Upgrade all nodes. If a node will not return, run `bleepstore cluster remove NODE`."
+        remedy = "Upgrade and start all nodes. If one will not return, run `bleepstore cluster remove NODE`."
         return [Problem(kind="healing-stopped", severity="warning", text=text, remedy=remedy)]
     if healing.left == 0:
         return []

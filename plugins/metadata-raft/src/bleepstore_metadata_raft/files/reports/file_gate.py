@@ -41,7 +41,7 @@ async def gate_state(schedule: RepairSchedule) -> FileState:
     async def is_waiting(member: Member) -> bool:
         try:
             return await schedule.backend.client.ask(member, "GET", "/own-files") in WAITING
-        except StorageFault:  # it is down, or has an earlier release
+        except StorageFault:  # it is down
             return False
 
     serving = [member for member in membership.others if membership.in_service(member.id)]

@@ -110,7 +110,7 @@ class MembersWithShares(OtherMembers):
         return replace(status, machine=self._machines[member])
 
     async def _machine(self, member: Member) -> str:
-        """The machine of a member that does not report it: it is silent, or has an earlier release."""
+        """The machine of a member that does not answer."""
         if member in self._machines:
             return self._machines[member]
         host = normal_host(member.address.rpartition(":")[0])

@@ -74,7 +74,7 @@ PROBE = """, {{ user: {user}, password: "{password}", permissions: {{ publish: {
 subscribe: {{ deny: ">" }} }} }}"""
 """With a name or a later generation of the log, the first user remains only for ``start_check``."""
 NAME_TAG = "log:"
-"""Begins the tag with the name of the log. Release 0.7 sets no tags."""
+"""Begins the tag with the name of the log. Only a server of a release before 0.8 has no tags."""
 MEMBER_TAG = "member"
 """The tag of a server whose node was a member at its start."""
 KEEPING = """jetstream {{ store_dir: "{folder}", sync_interval: always, max_file_store: {max_bytes} }}

@@ -85,7 +85,7 @@ SELECT head.last, pg_total_relation_size('bleepstore_log') AS size,
 FROM bleepstore_log AS head WHERE index = 0
 """
 NEWS = "bleepstore_log"
-"""The channel for notifications of new entries. The payload is a replicated index. 0.7 sends none."""
+"""The channel for notifications of new entries. The payload is a replicated index."""
 MESSAGES = "bleepstore_messages"
 """The channel for messages between nodes."""
 TIMEOUT = 2.0
@@ -122,8 +122,6 @@ class PostgresLog(Log):
         self._news = asyncio.Event()
         self._replicated = 0
         """Index up to which entries are known to be replicated."""
-        self._has_index_in_news = False
-        """Whether the last notification of new entries had an index."""
         self._waiting: list[bytes] = []
         """Entries for the next transaction."""
         self._next: asyncio.Task[None] | None = None
@@ -150,8 +148,7 @@ class PostgresLog(Log):
             await sessions.execute(CREATE)
 
     def _receive_news(self, payload: str) -> None:
-        self._has_index_in_news = payload.isdecimal()
-        if self._has_index_in_news:
+        if payload.isdecimal():  # a node that is too old sends no index
             if int(payload) == self._replicated:
                 return  # this node has made the commit
             self._replicated = max(self._replicated, int(payload))
@@ -271,8 +268,7 @@ class PostgresLog(Log):
             return [(row["index"], row["entry"]) for row in rows]
 
         # Both ways set the news, so the caller reads again at once.
-        if self._has_index_in_news:
-            await is_set_within(self._news, NEWS_DELAY)
+        await is_set_within(self._news, NEWS_DELAY)
         if self._replicated <= after:
             await self._next_commit()
         return ()

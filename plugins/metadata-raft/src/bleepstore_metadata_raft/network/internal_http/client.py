@@ -57,8 +57,6 @@ class ClientConnection(Connection[httptools.HttpResponseParser]):
 
     def __init__(self, read_buffer: memoryview) -> None:
         super().__init__(httptools.HttpResponseParser, read_buffer)
-        self.offers_blake3 = False
-        """Whether the last reply on this connection offered BLAKE3."""
         self.was_used = True
         """Whether it was used since the last check of the idle connections."""
 
@@ -88,22 +86,12 @@ class Client:
             connection = await self.connect(member.address)
         except OSError as error:
             raise _unavailable(member, error) from error
-        algorithm = self._algorithm(member.address, connection, body=body)
+        algorithm = Algorithm.BLAKE3 if member.address in self.blake3_addresses else Algorithm.HMAC
         try:
             return Call(self, member, connection, method, path, algorithm=algorithm, body=body)
         except ValueError as error:
             connection.abort()
             raise _unavailable(member, error) from error
-
-    def _algorithm(self, address: str, connection: ClientConnection, *, body: bool) -> Algorithm:
-        """Choose the algorithm for the frames of a request and its reply."""
-        if address not in self.blake3_addresses:
-            return Algorithm.HMAC
-        # The node may have gone back to 0.6 since its offer. Its reply shows that, but too late for a body,
-        # which cannot be sent again. An offer on this connection is from the process that will read the body.
-        if body and not connection.offers_blake3:
-            return Algorithm.HMAC
-        return Algorithm.BLAKE3
 
     async def ask(self, member: Member, method: str, path: str, question: Any = None) -> Any:
         """Send a value as JSON, and return the answer. Raises StorageFault."""
@@ -240,8 +228,6 @@ class Call:
             self.close()
             raise OtherSecret(f"{self.member}: has a different cluster.secret")
         if not matches(reply.header("x-bleepstore-signature"), self._signature.of_reply(status)):
-            # A proxy answers for a node that restarts, and its other connections outlive that node.
-            self._client.blake3_addresses.discard(self.member.address)
             raise self._lost(f"status {status} without a member's signature")
         self._note_offer(connection)
         if status != 200:
@@ -249,12 +235,10 @@ class Call:
             raise fault_of(status, f"{self.member}: {text}")
 
     def _note_offer(self, connection: ClientConnection) -> None:
-        connection.offers_blake3 = matches(connection.message.header(OFFER), self._signature.of_offer())
-        if connection.offers_blake3:
+        if matches(connection.message.header(OFFER), self._signature.of_offer()):
             self._client.blake3_addresses.add(self.member.address)
         else:
             self._client.blake3_addresses.discard(self.member.address)
-            self._algorithm = Algorithm.HMAC  # release 0.6 ignores the algorithm in the query
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the verified bytes of the reply's body. Raises Unavailable if the body is incomplete."""

@@ -15,7 +15,7 @@ class OtherSecret(Unavailable):
 
 
 class OtherRelease(BackendFailed):
-    """The other node has a release that does not know the request."""
+    """The other node does not know the request, because of its release or its kind of storage."""
 
 
 _STATUSES: dict[type[StorageFault], int] = {

@@ -8,8 +8,8 @@ head, and each frame of the bodies of request and reply. So data is verified bef
     +----------------+--------------------------------------+-------------+
 
 The MAC of frames is HMAC-SHA256, or the much faster keyed BLAKE3 if the query of the request names it.
-Release 0.6 knows only HMAC, so a node offers BLAKE3 in a signed header of each reply. Heads always use HMAC:
-0.6 would take a different signature for a wrong secret.
+A node offers BLAKE3 in a signed header of each reply, so the first request to it uses HMAC. Heads always use
+HMAC.
 
 Replay attacks: a repeated request is refused, because its nonce is remembered for as long as its time is
 valid. After a restart the nonces are lost, and a repeated request is accepted once more. This does not change
