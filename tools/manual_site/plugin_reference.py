@@ -85,6 +85,17 @@ def constant_lines(name: str, home: str) -> Iterator[str]:
     yield from ("", *ModuleAnalyzer.for_module(home).find_attr_docs().get(("", name), ()))
 
 
+def is_shown_by_autodoc(cls: type, field: str) -> bool:
+    """Whether the class or one of its bases gives an attribute a value, a docstring or an annotation."""
+    own_classes = [base for base in cls.__mro__ if is_built_in(base.__module__)]
+    for base in own_classes:
+        source = ModuleAnalyzer.for_module(base.__module__)
+        key = (base.__name__, field)
+        if key in source.find_attr_docs() or key in source.annotations:
+            return True
+    return hasattr(cls, field)
+
+
 def class_lines(name: str, home: str, members: Mapping[str, Any]) -> Iterator[str]:
     """A class, with the attributes that autodoc omits because only ``__init__`` sets them."""
     cls = getattr(sys.modules[home], name)
@@ -98,11 +109,9 @@ def class_lines(name: str, home: str, members: Mapping[str, Any]) -> Iterator[st
     # autodoc cannot print the metadata of `Annotated`.
     if annotated := [field for field in types if types[field].startswith("Annotated[")]:
         yield f":exclude-members: {', '.join(annotated)}"
-    source = ModuleAnalyzer.for_module(home)
-    docstrings = source.find_attr_docs()
+    docstrings = ModuleAnalyzer.for_module(home).find_attr_docs()
     for field, annotation in types.items():
-        is_shown = hasattr(cls, field) or (name, field) in docstrings or (name, field) in source.annotations
-        if field in annotated or not is_shown:
+        if field in annotated or not is_shown_by_autodoc(cls, field):
             yield from ("", f".. py:attribute:: {field}", f"   :type: {annotation}", "")
             yield from (f"   {line}" for line in docstrings.get((name, field), ()))
 
