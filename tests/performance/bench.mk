@@ -11,10 +11,12 @@ IDLE_ENVIRONMENTS := $(foreach version,3.11 3.12 3.13 3.14 3.15,.tools/idle-memo
 BENCH_COMPARISONS := throughput sdk listing startup
 BENCH_PROGRAMS := $(BENCH_COMPARISONS) idle_memory scale restores backups encryption gateway gateway_memory folders \
 	cluster tests
+# These run only if ONLY names them. The manual has no tables of them.
+BENCH_UNPUBLISHED := latency multipart
 BENCH_SELECTED = $(or $(ONLY),$(if $(QUICK)$(PEERS),$(BENCH_COMPARISONS),$(BENCH_PROGRAMS)))
 
 # Only runs with the default options are published.
-BENCH_OUTPUT = $(if $(QUICK)$(PEERS)$(OLD)$(OPTIONS),build/benchmarks,docs/benchmarks)
+BENCH_OUTPUT = $(if $(QUICK)$(PEERS)$(OLD)$(OPTIONS)$(filter $(BENCH_UNPUBLISHED),$(ONLY)),build/benchmarks,docs/benchmarks)
 BENCH_OPTIONS = --output $(BENCH_OUTPUT) $(if $(QUICK),--rounds 1 --seconds 1) $(OLD:%=--old '%') $(PEERS)
 BENCH_idle_memory = --environments $(IDLE_ENVIRONMENTS)
 ifneq ($(QUICK),)
@@ -28,6 +30,7 @@ BENCH_gateway_memory = --size 64 --parts 8
 BENCH_folders = --files 2000 --large 16
 BENCH_cluster = --objects 24
 BENCH_tests = --tests 20
+BENCH_multipart = --size 128
 endif
 
 # These programs need the packages for tests.

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import buckets
@@ -21,7 +23,7 @@ from figures import Figure, Results
 from load import Load
 from processes import cpu_seconds
 from report import PUBLISHED, ROOT
-from servers import BleepStore, Given, Server, remove
+from servers import BleepStore, Given, Program, Server, remove
 
 from tests.support.shell import isolate
 
@@ -34,6 +36,19 @@ SERVER_CODE = ("core/src", "plugins/*/src/*", "constraints.txt")
 """A change of these files outdates the results."""
 
 
+def positive_integer(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"{text} is not a whole number above 0")
+    return int(text)
+
+
+def positive_number(text: str) -> float:
+    with suppress(ValueError):
+        if 0 < float(text) < math.inf:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"{text} is not a number above 0")
+
+
 def arguments(description: str | None, servers: Sequence[str] = COMPARED) -> argparse.ArgumentParser:
     """The options of all benchmark programs."""
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawTextHelpFormatter)
@@ -43,24 +58,39 @@ def arguments(description: str | None, servers: Sequence[str] = COMPARED) -> arg
         "--peer",
         action="append",
         default=[],
-        metavar="NAME=URL[,ACCESS,SECRET]",
+        metavar=peers.PEER_FORMAT,
         help="a server that is already running",
     )
-    parser.add_argument("--rounds", type=int, default=3, help="runs of each row on each server")
-    parser.add_argument("--seconds", type=float, default=2.0, help="duration of one run")
+    parser.add_argument("--rounds", type=positive_integer, default=3, help="runs of each row on each server")
+    parser.add_argument("--seconds", type=positive_number, default=2.0, help="duration of one run")
     parser.add_argument("--directory", type=Path, help="for the servers' data (default: a temporary one)")
     parser.add_argument("--output", type=Path, default=ROOT / "build/benchmarks", help="for the results")
     return parser
+
+
+def parse_for_any_endpoint(parser: argparse.ArgumentParser) -> argparse.Namespace:
+    """Parse the options. Without ``--servers``, BleepStore is started unless ``--peer`` names a server."""
+    parser.set_defaults(servers=None)
+    options = parser.parse_args()
+    if options.servers is None:
+        options.servers = [] if options.peer else ["bleepstore"]
+    if not options.servers and not options.peer:
+        parser.error("no server to measure: name one with --servers or --peer")
+    return options
 
 
 def code_commit() -> str:
     """The last commit that changed the server's code, with ``-dirty`` if it has further changes."""
 
     def git(*words: str) -> str:
-        return subprocess.check_output(["git", *words, "--", *SERVER_CODE], text=True, cwd=ROOT).strip()
+        line = ["git", *words, "--", *SERVER_CODE]
+        return subprocess.check_output(line, text=True, cwd=ROOT, stderr=subprocess.DEVNULL).strip()
 
-    suffix = "-dirty" if git("status", "--porcelain") else ""
-    return git("log", "-1", "--format=%H")[:9] + suffix
+    try:
+        suffix = "-dirty" if git("status", "--porcelain") else ""
+        return git("log", "-1", "--format=%H")[:9] + suffix
+    except (OSError, subprocess.CalledProcessError):  # git is missing, or this is not the user's clone
+        return "unknown-dirty"
 
 
 class Bench:
@@ -70,6 +100,8 @@ class Bench:
         commit = code_commit()
         if commit.endswith("-dirty") and options.output.resolve() == PUBLISHED:
             raise SystemExit("The server's code has changes: commit them before you publish results.")
+        _check_folders(options)
+        signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
         isolate()  # the user's variables could send requests to another endpoint
         machine.allow_open_files()
         self.options = options
@@ -90,6 +122,8 @@ class Bench:
 
     def __exit__(self, error_type: object, *_: object) -> None:
         self._stack.close()
+        if error_type is KeyboardInterrupt:
+            raise SystemExit("The benchmark was interrupted, and has no results.") from None
         if error_type is not None:
             return
         if code_commit() != self.results.commit:
@@ -102,6 +136,8 @@ class Bench:
         """Add a server to the comparison."""
         if server.name in self.results.servers:
             raise SystemExit("--servers and --peer: each server needs its own name")
+        if isinstance(server, Program):
+            server.check_installed()
         self.servers.append(server)
         self.results.servers[server.name] = {"version": server.version(), "syncs": server.durability}
         self.stop_at_end(server)
@@ -113,11 +149,14 @@ class Bench:
         if isinstance(server, Given):
             self._stack.callback(buckets.clear, server)
 
-    def start_servers(self) -> None:
-        """Start all servers, and create the bucket ``BUCKET`` in each."""
+    def start_servers(self, bucket: str = BUCKET) -> None:
+        """Start all servers, and create the bucket in each."""
         for server in self.servers:
-            server.start()
-            buckets.make(server, BUCKET)
+            try:
+                server.start()
+            except RuntimeError as error:
+                raise SystemExit(f"{server.name}: {error}") from None
+            buckets.make(server, bucket)
 
     def bleepstores(self) -> list[BleepStore]:
         """The servers, for a program that can measure only BleepStore."""
@@ -138,8 +177,7 @@ class Bench:
         With the ``size`` of the objects, the rate is in MB/s.
         """
         column = column or server.name
-        os.sync()  # otherwise this run would pay for writes of the previous one
-        self.settle()
+        self.prepare_run()
         pids = server.pids()
         cpu_before = cpu_seconds(pids)
         done = load()
@@ -157,6 +195,10 @@ class Bench:
             self.record("cpu", row, column, 1e6 * cpu / done.requests, "µs")
         return done
 
+    def prepare_run(self) -> None:
+        os.sync()  # otherwise this run would pay for writes of the previous one
+        self.settle()
+
     def settle(self) -> None:
         """Wait at most SETTLE seconds until the servers have completed their background work."""
         pids = [pid for server in self.servers for pid in server.pids()]
@@ -169,16 +211,40 @@ class Bench:
 
     def record(self, table: str, row: str, column: str, value: float, unit: str, *, errors: int = 0) -> None:
         """Add the result of one round to a cell."""
-        for figure in self.results.figures:
-            if (figure.table, figure.row, figure.column) == (table, row, column):
-                break
-        else:
-            figure = Figure(table, row, column, unit)
-            self.results.figures.append(figure)
+        figure = self._figure(table, row, column, unit)
         figure.values.append(float(f"{value:.4g}"))
         figure.errors += errors
-        if table not in ("cpu", "p99"):
+        if table not in ("cpu", "p95", "p99"):
             print(f"{time.strftime('%X')} {row:44} {column:22} {value:10,.1f} {unit}", file=sys.stderr)
+
+    def record_failure(self, tables: Sequence[str], row: str, column: str, unit: str, load: Load) -> None:
+        """Add the errors of a run to the cells in these tables, and no result."""
+        for table in tables:
+            self._figure(table, row, column, unit).errors += load.errors
+        errors = f"{load.errors:,} requests failed, first: {load.told!r}"
+        print(f"{time.strftime('%X')} {row:44} {column:22} {errors}", file=sys.stderr)
+
+    def exit_after_failures(self) -> None:
+        """End the program with the status 1 if a run has had errors."""
+        if failed := dict.fromkeys(figure.column for figure in self.results.figures if figure.errors):
+            raise SystemExit(f"Requests to {', '.join(failed)} failed. Runs with errors have no result.")
+
+    def _figure(self, table: str, row: str, column: str, unit: str) -> Figure:
+        for figure in self.results.figures:
+            if (figure.table, figure.row, figure.column) == (table, row, column):
+                return figure
+        self.results.figures.append(Figure(table, row, column, unit))
+        return self.results.figures[-1]
+
+
+def _check_folders(options: argparse.Namespace) -> None:
+    """Fail before the first run, and not when the results are written."""
+    if options.directory and not (options.directory.is_dir() and os.access(options.directory, os.W_OK)):
+        raise SystemExit(f"--directory: {options.directory} is not a writable folder")
+    with suppress(OSError):
+        options.output.mkdir(parents=True, exist_ok=True)
+    if not (os.access(options.output, os.W_OK) and options.output.is_dir()):
+        raise SystemExit(f"--output: {options.output} is not a writable folder, so name another one")
 
 
 def _server_names(options: argparse.Namespace) -> list[str]:

@@ -36,7 +36,8 @@ class Figure:
 
     @property
     def value(self) -> float:
-        return median(self.values)
+        """0 if all rounds have failed."""
+        return median(self.values) if self.values else 0.0
 
     @property
     def deviation(self) -> float:

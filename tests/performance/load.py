@@ -13,12 +13,12 @@ class Load:
     """The results of one run."""
 
     requests: int
-    """Number of responses with a status below 400."""
+    """Number of responses with a status below 400. ``clients.py`` also excludes redirects."""
     seconds: float
     bytes: int
     """Received bytes, including headers."""
     errors: int
-    """Number of responses with status 400 or more, closed connections and timeouts."""
+    """Number of other responses, closed connections and timeouts."""
     generator_cpu: float
     """CPU time of the generator in seconds."""
     latency: dict[str, float] = field(default_factory=dict)

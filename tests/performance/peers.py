@@ -24,6 +24,7 @@ TOOLS = Path(__file__).resolve().parents[2] / ".tools"
 PROGRAMS = Path(os.environ.get("BLEEPSTORE_PEERS", TOOLS / "peers")) / "bin"
 EMULATORS = TOOLS / "emulators"
 FIRST_BUCKET = "first-answer"
+PEER_FORMAT = "NAME=URL[,ACCESS,SECRET[,REGION]]"
 
 
 @dataclass
@@ -318,13 +319,23 @@ def server(name: str, directory: Path) -> Server:
 
 
 def given(text: str, directory: Path) -> Server:
-    """Create the server for ``--peer NAME=URL[,ACCESS,SECRET]``."""
+    """Create the server for ``--peer``. Errors do not repeat the text, because it has a secret."""
     name, _, rest = text.partition("=")
-    url, *keys = rest.split(",")
-    if not url or len(keys) not in (0, 2):
-        raise SystemExit(f"--peer {text}: use NAME=URL[,ACCESS,SECRET]")
-    more = dict(zip(("access_key", "secret_key"), keys, strict=False))
+    url, *values = rest.split(",")
+    if not url or len(values) not in (0, 2, 3) or not all(values):
+        raise SystemExit(f"--peer: use {PEER_FORMAT}")
+    # The folder with this name is deleted at the end.
+    if not re.fullmatch(r"\w[\w .:@-]*", name):
+        raise SystemExit("--peer: NAME must start with a letter or digit, and can also have spaces and .:@-_")
+    if not _is_endpoint(url):
+        raise SystemExit(f"--peer {name}: the URL must be http://HOST[:PORT] or https://HOST[:PORT]")
+    more = dict(zip(("access_key", "secret_key", "region"), values, strict=False))
     return Given(name, directory / name, url=url.rstrip("/"), **more)
+
+
+def _is_endpoint(url: str) -> bool:
+    match = re.fullmatch(r"https?://(?:[\w-]+(?:\.[\w-]+)*|\[[\da-fA-F:]+\])(?::(\d+))?/?", url)
+    return match is not None and 0 < int(match[1] or 80) < 65536
 
 
 def _makes_bucket(peer: Server) -> bool:

@@ -20,6 +20,8 @@ from figures import TITLES, Results, markdown, table, table_with_variation
 ROOT = Path(__file__).resolve().parents[2]
 PUBLISHED = ROOT / "docs/benchmarks"
 PAGES = (ROOT / "README.md", PUBLISHED / "README.md", PUBLISHED / "features.md")
+UNPUBLISHED = {"latency", "multipart"}
+"""The manual has no tables of these programs."""
 PLACE = re.compile(r"(<!-- table: (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
 SUMMARY = {
     "GET 1 KB, presigned": ("throughput", "rate", "GET 1 KB"),
@@ -90,7 +92,7 @@ def filled(page: Path, results: Mapping[str, Results]) -> str:
 def publish(results: Mapping[str, Results], *, only_check: bool) -> None:
     check_origin(results)
     programs = {path.stem.removeprefix("bench_") for path in Path(__file__).parent.glob("bench_*.py")}
-    if missing := " ".join(sorted(programs - results.keys())):
+    if missing := " ".join(sorted(programs - UNPUBLISHED - results.keys())):
         raise SystemExit(f'Results are missing: run `make bench ONLY="{missing}"`')
     for page in PAGES:
         text = filled(page, results)

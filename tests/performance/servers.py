@@ -11,8 +11,8 @@ Names for ``--servers``:
 
 Only ``bench_cluster.py`` sends requests to all nodes. The other programs use the first one.
 
-``--peer NAME=URL[,ACCESS,SECRET]`` adds a running server with HTTP. Its processes are those that listen on
-its port.
+``--peer NAME=URL[,ACCESS,SECRET[,REGION]]`` adds a running server. Its processes are those that listen on its
+port.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -68,6 +69,7 @@ class Server(ABC):
     """Which data is synced before a PUT returns."""
     access_key: str = FIRST.access_key
     secret_key: str = FIRST.secret_key
+    region: str = "us-east-1"
     url: str = ""
     made: list[str] = field(default_factory=list)
     """Buckets that the benchmark has created."""
@@ -111,14 +113,14 @@ class Server(ABC):
         return urlsplit(self.url).port or 80
 
     def presigner(self) -> Presigner:
-        return Presigner(self.url, self.access_key, self.secret_key)
+        return Presigner(self.url, self.access_key, self.secret_key, self.region)
 
     def aws_variables(self) -> dict[str, str]:
         """The variables with the keys and the region of this server, for a client."""
         return {
             "AWS_ACCESS_KEY_ID": self.access_key,
             "AWS_SECRET_ACCESS_KEY": self.secret_key,
-            "AWS_DEFAULT_REGION": "us-east-1",
+            "AWS_DEFAULT_REGION": self.region,
         }
 
 
@@ -193,7 +195,7 @@ class Given(Server):
 
     def start(self) -> None:
         if not answers(self.url):
-            raise RuntimeError(f"{self.name}: no server answers at {self.url}")
+            raise SystemExit(f"{self.name}: no server answers at {self.url}")
 
     def stop(self) -> None:
         """Do nothing. The server continues to run."""
@@ -233,10 +235,13 @@ class Program(Server):
         self.launch(free_port())
         self.wait_until_ready()
 
-    def launch(self, port: int) -> None:
-        """Start the program without waiting for it."""
+    def check_installed(self) -> None:
         if not Path(self.program()).exists():
             raise SystemExit(f"{self.name} is not installed: run `make bench-tools`")
+
+    def launch(self, port: int) -> None:
+        """Start the program without waiting for it."""
+        self.check_installed()
         self.directory.mkdir(parents=True, exist_ok=True)
         self.url = f"{'https' if self.tls else 'http'}://127.0.0.1:{port}"
         with (self.directory / "log").open("ab") as log:
@@ -341,7 +346,14 @@ def _code_of(commit: str, directory: Path) -> dict[str, str]:
 
 def this_version() -> str:
     """The version of ``bleepstore`` in this checkout."""
-    return subprocess.check_output([*command(), "--version"], text=True).split()[-1]
+    try:
+        output = subprocess.check_output([*command(), "--version"], text=True)
+    except (OSError, subprocess.CalledProcessError):
+        raise SystemExit(
+            f"`{shlex.join(command())}` does not run: install BleepStore with `pip install .`, or name a "
+            "running server with --peer"
+        ) from None
+    return output.split()[-1]
 
 
 def remove(directory: Path) -> None:

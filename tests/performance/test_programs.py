@@ -17,6 +17,8 @@ HERE = Path(__file__).parent
 ALONE = ["--servers", "bleepstore"]
 SHORT = {
     "throughput": [*ALONE, "--only", "HEAD", "LIST", "DELETE 1 KB, one"],
+    "latency": ["--clients", "2", "20", "--seconds", "0.2"],
+    "multipart": ["--size", "22", "--part", "5"],
     "sdk": [*ALONE, "--seconds", "0.05", "--megabytes", "10", "--only", "4 KiB", "cold", "HTTPS"],
     "listing": [*ALONE, "--keys", "2000"],
     "startup": [*ALONE, "--idle", "0"],

@@ -30,6 +30,8 @@ QUICK = (
     "tests/modes/cluster/test_cluster_dev.py",
     "tests/modes/folders/test_changes_seen_by_requests.py",
     "tests/modes/gateways/test_gateway_website.py",
+    # The layout of the repository
+    "tests/release/install/test_required_paths.py",
 )
 
 # Most tests in these folders are slow, and guard neither data nor access.
