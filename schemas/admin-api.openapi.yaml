@@ -1866,7 +1866,7 @@ components:
       in: query
       description: >-
         Up to 32 words, separated by whitespace and up to 1,024 bytes in total. The key must contain all of them, in any
-        order. Servers older than 0.4 return 400 InvalidArgument.
+        order.
 
 
         Words and keys are compared in lowercase, in Unicode form NFKD and without accents, so cafe matches "2026/Café

@@ -18,7 +18,6 @@ from tests.support.cluster.cluster_nodes import client, running
 from tests.support.emulators.upstreams import memory
 from tests.support.forking import Warm
 from tests.support.query_calls import connect
-from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
