@@ -23,6 +23,7 @@ BREAKS = {
     r"\.print_line": "`print_line`",
     r"ObjectStore\.(delete|remove):": "`objects.delete`",
     r"reading\.LEAST": "`LEAST`",
+    r"MetadataEngine\.part_segments": "`part_segments`",
 }
 """The intended changes of published names since the last release, each with words of its step."""
 REMOVED_SETTINGS = [{"events": {"most": 1}}]
