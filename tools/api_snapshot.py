@@ -112,7 +112,8 @@ def _members(thing: griffe.Object) -> Iterator[tuple[str, griffe.Object]]:
     exports = thing.exports or () if isinstance(thing, griffe.Module) else ()
     members = dict(thing.members)
     for base in thing.resolved_bases if isinstance(thing, griffe.Class) else ():
-        if base.path not in _published_paths() and base.name not in PRIVATE_BASES:
+        is_test_group = base.path.startswith("bleepstore_testing.kits.")
+        if base.path not in _published_paths() and base.name not in PRIVATE_BASES and not is_test_group:
             members = dict(_members(base)) | members
     for name, found in members.items():
         private = name.startswith("_") and name not in ("__init__", "__call__", "__aiter__")

@@ -16,23 +16,18 @@ CLASSES = {
     for module, content in MODULES.items()
     for name, member in content["members"].items()
     if "dataclass" in member.get("labels", ())
-    and module not in ("client", "metadata", "storage", "testing")  # these classes have a second name
-    and not module.startswith("metadata.commands.")
 }
 RECEIVED = "objects.store.Received"
 CLASSES[RECEIVED] = type("Received", (CLASSES[RECEIVED],), {"commit": None})  # the only abstract one
-FROZEN = {"testing.memory_upstream.Held", "testing.recorded_requests.Request"}
-"""They were frozen when they were published."""
+FROZEN = {"testing.Request"}
+"""It was frozen when it was published."""
 UNHASHABLE = {
-    *("access.Authentication", "client.rights.MissingFolder", "client.transport.Request"),
-    *("client.move_checks.FileCheck", "client.move_checks.QuotaCheck"),
+    *("access.Authentication", "client.Request"),
     *(f"exchange.{name}" for name in ("Access", "Address", "CopySource", "Reply")),
     *(name for name in CLASSES if name.startswith("metadata.commands.") and not name.endswith(".Condition")),
     *(name for name, cls in CLASSES.items() if issubclass(cls, Command)),
-    "metadata.hidden_buckets.SnapshotUsage",
-    *(f"metadata.records.{name}" for name in ("Attributes", "Checksum", "Committed", "Deleted")),
-    *("metadata.records.ObjectRecord", "metadata.records.Usage", RECEIVED),
-    *("testing.memory.Memory", "testing.memory_upstream.Upload"),
+    *(f"metadata.{name}" for name in ("Attributes", "Checksum", "Committed", "Deleted")),
+    *("metadata.ObjectRecord", "metadata.Usage", RECEIVED, "testing.memory.Memory"),
 }
 
 

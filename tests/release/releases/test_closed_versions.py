@@ -39,10 +39,21 @@ def published_names(members: Mapping[str, Any], parent: str = "bleepstore") -> I
         yield from published_names(member.get("members", {}), f"{parent}.{name}")
 
 
+def inherited_names(modules: Mapping[str, Any]) -> Iterator[str]:
+    """The members that classes get from their published base classes."""
+    definitions = {name: tree for module in modules.values() for name, tree in module["members"].items()}
+    for module_name, module in modules.items():
+        for name, tree in module["members"].items():
+            for base in definitions.keys() & tree.get("bases", ()):
+                members = definitions[base].get("members", {})
+                yield from published_names(members, f"bleepstore.{module_name}.{name}")
+
+
 def additions_to_closed_api(released: Any, current: Any) -> set[str]:
     if current["api_version"] > released["api_version"]:
         return set()
-    return {*published_names(current["modules"])} - {*published_names(released["modules"])}
+    known = {*published_names(released["modules"]), *inherited_names(released["modules"])}
+    return {*published_names(current["modules"])} - known
 
 
 def changes_of_closed_levels(released: Any, current: Any) -> list[str]:
