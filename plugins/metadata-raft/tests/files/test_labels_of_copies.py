@@ -35,3 +35,11 @@ async def test_copy_that_is_sent_later_has_the_label(cluster, blob):
     (other,) = (cluster[id] for id in set("abc") - cluster.having(blob))
     await cluster["a"].files.copies.send(blob, other.membership.me)
     assert await other.disk.read_label(blob.name) == LABEL
+
+
+async def test_copy_is_fetched_although_no_node_returns_its_label(cluster, blob):
+    for node in cluster.nodes.values():
+        del node.server._routes["GET", "/labels"]
+    cluster["a"].path(blob).unlink()
+    await cluster["a"].files.verify(blob)
+    assert "a" in cluster.having(blob)
