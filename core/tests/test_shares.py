@@ -195,7 +195,7 @@ async def test_users_do_not_take_the_spare_slot_of_other_accounts(user_spare, gr
     await asyncio.sleep(0)
     assert [name for name, task in zip(names, tasks, strict=True) if task.done()] == granted
     slots.release("b")
-    for _ in range(4):  # from a task of another user, which programs of earlier releases may do
+    for _ in range(4):  # from a task of another user
         slots.release("a")
     await asyncio.gather(*tasks)
     assert [(await waiting_for(slots, account)).done() for account in "ab"] == [True, True]

@@ -1,11 +1,8 @@
 """Search in a bucket and typed paths, without scripts."""
 
-import asyncio
 import html
 
 import pytest
-from bleepstore.client import ClientError
-from bleepstore_console.folders.object_search import Search
 from bleepstore_console.rendering import address
 
 
@@ -46,17 +43,6 @@ def test_user_of_a_folder_searches_all_of_it_from_an_inner_folder(sign_in_with, 
     assert "2026/Cat.jpg" in page
     assert "cat_1.txt" not in page
     assert "Search in 2026" in page
-
-
-def test_search_in_a_server_without_words_sends_the_text():
-    class EarlierRelease:
-        async def admin(self, *path, words=None, text=None, **query):
-            if words is not None:
-                message = "ListMatchingObjects has no parameter 'words': it takes text, prefix, after, limit."
-                raise ClientError(400, "InvalidArgument", message)
-            return {"objects": [], "after": text}
-
-    assert asyncio.run(Search("photos", text="cat").part(EarlierRelease(), "")) == ([], "cat")
 
 
 def test_search_shows_the_biggest_and_the_newest_first(found, filled):

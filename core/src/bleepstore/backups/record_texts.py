@@ -14,7 +14,6 @@ from bleepstore.config.served_folders.served_folder import (
     folder_of_store,
     recorded_folder,
 )
-from bleepstore.config.served_folders.served_folder import path_below as path_below
 from bleepstore.settings import Settings
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import CommandFailed

@@ -29,7 +29,7 @@ from bleepstore.sqlite.command_queue import weight
 from bleepstore.sqlite.integrity import is_damage
 from bleepstore.storage.disk_files import file_calls, lock, open_lock
 
-MAX_RESERVE = MOST = 16 * 1024 * 1024  # with its old name
+MAX_RESERVE = 16 * 1024 * 1024
 """Maximum size in bytes: the most that a log can hold for which the database has no pages yet."""
 SHARE = 8
 """On a small disk, the file takes at most the size of the disk divided by this number."""

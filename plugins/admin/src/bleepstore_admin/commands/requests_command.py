@@ -34,8 +34,8 @@ REMEMBERED = 50_000
 """Ids of requests that are not shown again after a lost connection. A server keeps fewer."""
 COLOURS = {2: "green", 3: "cyan", 4: "yellow", 5: "red"}
 DETAILS_DENIED = (
-    "--verbose needs the action bleepstore:TraceRequests (bleepstore:* if a plugin also defines it): ask an "
-    "administrator to allow it, or omit the option"
+    "--verbose needs the action bleepstore:TraceRequests: ask an administrator to allow it, or omit the "
+    "option"
 )
 NO_DETAILS = "not recorded: no trace was running, or there were too many requests"
 

@@ -12,7 +12,7 @@ from time import monotonic
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
-from bleepstore.client import Client, ClientError
+from bleepstore.client import Client
 
 SHOWN = 200
 """Maximum number of objects on a page."""
@@ -74,12 +74,7 @@ class Search:
             "limit": SHOWN,
         }
         query |= {"by": self.by} if self.by else {}
-        try:
-            reply = await client.admin("GET", *path, words=self.text, **query)
-        except ClientError as error:
-            if "has no parameter 'words'" not in error.message:
-                raise
-            reply = await client.admin("GET", *path, text=self.text, **query)  # a server before 0.4
+        reply = await client.admin("GET", *path, words=self.text, **query)
         return [self._found(each) for each in reply["objects"]], reply["after"]
 
     async def parts(self, client: Client, after: str, seconds: float) -> tuple[list[Found], str | None]:

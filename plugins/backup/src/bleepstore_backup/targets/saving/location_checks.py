@@ -10,6 +10,7 @@ from pathlib import Path
 
 from bleepstore.backups import record_texts
 from bleepstore.backups.recorded_runs import recorded_runs
+from bleepstore.config.served_folders.served_folder import path_below
 from bleepstore.settings import Settings
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import BackendFailed
@@ -94,7 +95,7 @@ def _folders_of_store(settings: Settings) -> Iterator[tuple[str, Path]]:
 
 def _is_inside(path: Path, folder: Path) -> bool:
     with contextlib.suppress(TimeoutError):  # a disk hangs
-        if in_time(lambda folder: record_texts.path_below(path, folder), folder) is not None:
+        if in_time(lambda folder: path_below(path, folder), folder) is not None:
             return True
     # Before the first start, the folder does not exist.
     return Path(os.path.normpath(path.absolute())).is_relative_to(os.path.normpath(folder.absolute()))
