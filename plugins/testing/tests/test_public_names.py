@@ -131,3 +131,16 @@ def test_missing_library_is_not_reported_as_a_missing_part():
     folders = os.pathsep.join(str(ROOT / folder) for folder in ("core/src", "plugins/testing/src"))
     done = python("-S", "-c", "import bleepstore.pytest_plugin", PYTHONPATH=folders)
     assert done.stdout.endswith("No module named 'pytest'\n")
+
+
+@pytest.mark.parametrize("option", ["bleepstore_mock_aws", "bleepstore_redirect"])
+@pytest.mark.parametrize(("value", "runs"), [("false", True), ("true", False)])
+def test_pytest_without_the_part_runs_no_test_that_expects_redirection(tmp_path, option, value, runs):
+    (tmp_path / "pytest.ini").write_text(f"[pytest]\n{option} = {value}\n")
+    (tmp_path / "test_it.py").write_text("def test_it(): pass\n")
+    # With -S, Python finds pytest and the core, but not the editable installation of the part.
+    folders = os.pathsep.join((str(ROOT / "core/src"), sysconfig.get_path("purelib")))
+    arguments = ("-m", "pytest", "-p", "bleepstore.pytest_plugin", tmp_path)
+    done = python("-S", *arguments, PYTHONPATH=folders, PYTEST_DISABLE_PLUGIN_AUTOLOAD="1")
+    assert ("1 passed" in done.stdout) is runs
+    assert ("reinstall bleepstore-core" in done.stdout) is not runs
