@@ -113,7 +113,7 @@ def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, f
     assert line.startswith(f"bleepstore: plugin broken of {name}: ")
     for fact in facts:
         assert fact in line
-    assert line.endswith("plugins.disabled: [broken]")
+    assert line.endswith("add broken to plugins.disabled")
     assert not Path("data").exists()
 
 

@@ -44,7 +44,7 @@ def refused(*arguments, **more) -> str:
         return message
     reason, _, remedy = message.rpartition("; ")
     name = message.split()[1].rstrip(":")
-    assert remedy.endswith(f"plugins.disabled: [{name}]")
+    assert remedy.endswith(f"add {name} to plugins.disabled")
     return reason
 
 
@@ -350,7 +350,7 @@ def test_lenient_discovery_omits_unusable_plugins_and_reports_why(distribution, 
 def test_error_of_plugin_with_built_in_name_says_how_to_disable_only_it(distribution, found):
     distribution("a-shop", module="import no_such_sdk", plugin="auth")
     points = [*found(), *entry_points(group=PROJECT, name="auth")]
-    with pytest.raises(DiscoveryError, match=r"set plugins.disabled: \[a-shop:auth\]"):
+    with pytest.raises(DiscoveryError, match=r"add a-shop:auth to plugins.disabled"):
         discover(found=points)
     for plugins in (discover(found=points, lenient=True), discover(["a-shop:auth"], found=points)):
         assert [plugin.registers for plugin in plugins.inventory] == [

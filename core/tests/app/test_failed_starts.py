@@ -82,7 +82,7 @@ class Broken:
         self._fail("stop")
 
 
-REMEDY = "plugins.disabled: [extra]"
+REMEDY = "add extra to plugins.disabled"
 
 
 @pytest.mark.parametrize("where", ["event_sinks", "start"])

@@ -109,7 +109,7 @@ async def test_built_in_name_stops_the_server(install, tmp_path, hook, offer, ot
     message = await refusal(tmp_path)
     assert message.startswith("plugin shop")
     assert other_side in message
-    assert message.endswith("plugins.disabled: [shop]")
+    assert message.endswith("add shop to plugins.disabled")
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ async def test_name_of_another_third_party_stops_the_server(install, tmp_path, h
     message = await refusal(tmp_path)
     assert message.startswith("plugin second")
     assert "of plugin first of shop-a" in message
-    assert message.endswith("plugins.disabled: [second]")
+    assert message.endswith("add second to plugins.disabled")
     async with app_in(tmp_path, "second").lifespan():
         pass
 
@@ -155,7 +155,7 @@ async def test_plugin_with_the_name_of_a_built_in_one_stops_the_server(install, 
     install("commands", "", plugin="lifecycle")
     message = await refusal(tmp_path)
     assert "of plugin lifecycle of bleepstore-features" in message
-    assert message.endswith("plugins.disabled: [shop-a:lifecycle]")
+    assert message.endswith("add shop-a:lifecycle to plugins.disabled")
     assert "bleepstore-features:lifecycle or shop-a:lifecycle" in await refusal(tmp_path, "lifecycle")
     assert discover(["shop-a:lifecycle"]).manager.disabled_features == set()
     assert discover(["bleepstore-features:lifecycle"]).manager.has_plugin("shop-a:lifecycle")
@@ -168,6 +168,13 @@ async def test_other_commands_warn_of_a_clash_and_continue(install, run, empty_f
     assert "shop" in out
     assert "command trace of plugin admin" in err
     assert "continuing without this plugin" in err
+
+
+def test_config_check_finds_a_clash_of_operations(install, run, empty_folder):
+    install("operations", "row('Own', 'GET', BUCKET, 'acl', handler=print)")
+    code, _, err = run("config", "check")
+    assert code == 2
+    assert "GET /BUCKET?acl of plugin s3" in err
 
 
 # --- names that are free ----------------------------------------------------------------------------
@@ -190,7 +197,7 @@ async def test_free_names_are_accepted(install, tmp_path, hook, offers):
 
 async def test_route_replaces_one_that_returns_501(install, tmp_path):
     install("routes", "Route('/minio/admin/shop', page)")
-    app = app_in(tmp_path, *({"minio_compat"} & {plugin.name for plugin in discover().inventory}))
+    app = app_in(tmp_path, "minio_compat")
     client = httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://localhost")
     async with app.lifespan(), client:
         assert (await client.get("/minio/admin/shop")).text == "shop"

@@ -221,6 +221,7 @@ class App:
         check_dialect_names(self._hooks, self._settings.server)
         check_needed_plugins(self._configured, self._manager)
         try:
+            self._hooks.operation_table(self._context())
             metadata, storage, objects = self._build_engines(opens_store=False)
         except START_FAULTS as error:
             file = getattr(error.__cause__, "filename", None)

@@ -71,7 +71,7 @@ class Owners:
                 if name.equals(other) or (other_owner != owner and name.overlaps(other)):
                     raise WrongContribution(
                         f"its {name} clashes with the {other} of {other_owner}: upgrade the plugin, or "
-                        f"change its {name.kind}"
+                        f"give it another {name.kind}"
                     )
             taken.append((name, owner))
         self._taken = taken
