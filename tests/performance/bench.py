@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -120,12 +120,18 @@ class Bench:
     def __enter__(self) -> Bench:
         return self
 
-    def __exit__(self, error_type: object, *_: object) -> None:
-        self._stack.close()
-        if error_type is KeyboardInterrupt:
-            raise SystemExit("The benchmark was interrupted, and has no results.") from None
-        if error_type is not None:
-            return
+    def __exit__(self, error_type: object, error: object, _: object) -> None:
+        with self._stack:  # last, so that a failed cleanup hides neither the results nor an earlier error
+            if error_type is None:
+                self._write_results()
+            elif isinstance(error, SystemExit):
+                print(error, file=sys.stderr)
+            elif isinstance(error, KeyboardInterrupt):
+                print("The benchmark was interrupted, and has no results.", file=sys.stderr)
+        if isinstance(error, (SystemExit, KeyboardInterrupt)):
+            raise SystemExit(1) from None
+
+    def _write_results(self) -> None:
         if code_commit() != self.results.commit:
             raise SystemExit("The server's code changed during the benchmark: run it again.")
         program = Path(sys.argv[0]).stem.removeprefix("bench_")
@@ -215,11 +221,13 @@ class Bench:
         figure.values.append(float(f"{value:.4g}"))
         figure.errors += errors
         if table not in ("cpu", "p95", "p99"):
-            print(f"{time.strftime('%X')} {row:44} {column:22} {value:10,.1f} {unit}", file=sys.stderr)
+            print(
+                f"{time.strftime('%X')} {row:44} {column:22} {value:10,.1f} {unit} ({table})", file=sys.stderr
+            )
 
-    def record_failure(self, tables: Sequence[str], row: str, column: str, unit: str, load: Load) -> None:
-        """Add the errors of a run to the cells in these tables, and no result."""
-        for table in tables:
+    def record_failure(self, units: Mapping[str, str], row: str, column: str, load: Load) -> None:
+        """Add the errors of a run to its cells, and no result. ``units`` has the unit of each table."""
+        for table, unit in units.items():
             self._figure(table, row, column, unit).errors += load.errors
         errors = f"{load.errors:,} requests failed, first: {load.told!r}"
         print(f"{time.strftime('%X')} {row:44} {column:22} {errors}", file=sys.stderr)

@@ -75,7 +75,7 @@ def measure(bench: Bench, server: Server, operation: str, client_count: int, rou
     row = f"{OPERATIONS[operation]}, {client_count:,} {noun}"
     if done.errors:
         # The other requests were faster than they would be if the server had served all clients.
-        bench.record_failure(list(PERCENTILES), row, server.name, "ms", done)
+        bench.record_failure(dict.fromkeys(PERCENTILES, "ms") | {"rate": "/s"}, row, server.name, done)
         return
     for table, percentile in PERCENTILES.items():
         bench.record(table, row, server.name, done.latency[percentile], "ms")

@@ -88,7 +88,7 @@ def measure(bench: Bench, server: Server, parts: list[memoryview]) -> None:
     try:
         sent = send_parts(server, upload_id, parts, options.clients)
         if sent.errors:
-            bench.record_failure(["rate"], row, server.name, "MB/s", sent)
+            bench.record_failure({"rate": "MB/s", "completion": "ms"}, row, server.name, sent)
             return
         completion = complete(s3, upload_id)
         is_complete = True

@@ -175,6 +175,14 @@ def test_upload_that_is_not_stored_correctly_is_no_result(server, faults, fault,
     assert_only_the_users_data(server)
 
 
+def test_failed_cleanup_names_the_bucket_and_keeps_the_results(server, faults):
+    faults.arm(refused(403, "AccessDenied"), method="POST", target="delete")
+    done = run("latency", "--peer", f"mine={faults.endpoint},{KEYS}", "--seconds", "0.01")
+    assert done.returncode == 1
+    assert "cannot delete the bucket bleepstore-bench-" in done.stderr
+    assert "| GET 1 KB, 3 clients |" in done.stdout
+
+
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_interrupted_upload_leaves_nothing(server, faults, number):
     has_arrived = threading.Event()
