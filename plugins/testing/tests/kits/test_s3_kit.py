@@ -102,7 +102,8 @@ def test_every_area_is_listed_and_every_listed_area_is_there() -> None:
 @pytest.mark.ci
 def test_every_area_is_run_by_this_projects_own_suite() -> None:
     suite = Path(__file__).parents[4] / "tests/e2e"
-    assert {f"test_{area}" for area in AREAS} == {path.stem for path in suite.glob("test_*.py")}
+    code = "".join(path.read_text() for path in suite.glob("test_*.py"))
+    assert sorted(re.findall(r"areas\.(\w+) import \*", code)) == sorted(AREAS)
 
 
 @pytest.mark.ci
