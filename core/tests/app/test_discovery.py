@@ -118,6 +118,7 @@ def test_disabling_an_unknown_plugin_is_refused(distribution, found):
     assert message.startswith("c.yaml:2: plugins.disabled: ")
     assert "'metricz'" in message
     assert message.endswith("mean metrics?")
+    assert refused(["bleepstore-core:websites"]).endswith("mean websites?")
     message = refused(["zzz"], found=points)
     assert "'zzz'" in message
     assert message.endswith("plugins are metrics")

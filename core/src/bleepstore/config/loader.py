@@ -368,7 +368,9 @@ def _variable_hint(name: str, known: Collection[str]) -> str:
             is_active = any(variable.startswith(prefix) for variable in known)
             if name.startswith(prefix) and not is_active:
                 return section_hint(section)
-    return nearest(name, known)
+    section_prefix = name.rpartition("_")[0] + "_"
+    of_section = [variable for variable in known if variable.startswith(section_prefix)]
+    return nearest(name, of_section or known)
 
 
 def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None, where: Where) -> None:

@@ -160,8 +160,8 @@ def _check_disabled(
             )
         if not matches:
             names = [point.name for point in points]
-            candidates = sorted(known) if ":" in name else names
-            hint = nearest(name, candidates) or f"; the plugins are {', '.join(names)}"
+            # With the distribution, all plugins of that distribution would look similar.
+            hint = nearest(name.rpartition(":")[2], names) or f"; the plugins are {', '.join(names)}"
             raise DiscoveryError(f"{source}: no plugin is named {name!r}{hint}")
 
 
