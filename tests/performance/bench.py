@@ -221,9 +221,8 @@ class Bench:
         figure.values.append(float(f"{value:.4g}"))
         figure.errors += errors
         if table not in ("cpu", "p95", "p99"):
-            print(
-                f"{time.strftime('%X')} {row:44} {column:22} {value:10,.1f} {unit} ({table})", file=sys.stderr
-            )
+            result = f"{value:10,.1f} {unit} ({table})"
+            print(f"{time.strftime('%X')} {row:44} {column:22} {result}", file=sys.stderr)
 
     def record_failure(self, units: Mapping[str, str], row: str, column: str, load: Load) -> None:
         """Add the errors of a run to its cells, and no result. ``units`` has the unit of each table."""

@@ -30,6 +30,7 @@ MIN_PART = 5
 MAX_PART = 5120
 """S3's limits for the size of a part, in MiB."""
 MAX_PARTS = 10_000
+UNITS = {"rate": "MB/s", "completion": "ms"}
 
 
 def make_parts(size: int, part_size: int) -> list[memoryview]:
@@ -73,10 +74,8 @@ def verify(server: Server, s3: Any, parts: list[memoryview]) -> None:
                     raise SystemExit(f"{server.name}: part {number} of the object differs from the upload")
 
 
-def measure(bench: Bench, server: Server, parts: list[memoryview]) -> None:
+def measure(bench: Bench, server: Server, parts: list[memoryview], row: str) -> None:
     options = bench.options
-    noun = "client" if options.clients == 1 else "clients"
-    row = f"{options.size:,} MiB in parts of {options.part:,} MiB, {options.clients:,} {noun}"
     s3 = buckets.client(server, retries=0)
     bench.prepare_run()
     s3.head_bucket(Bucket=BUCKET)  # opens the connection before the measurement
@@ -88,7 +87,7 @@ def measure(bench: Bench, server: Server, parts: list[memoryview]) -> None:
     try:
         sent = send_parts(server, upload_id, parts, options.clients)
         if sent.errors:
-            bench.record_failure({"rate": "MB/s", "completion": "ms"}, row, server.name, sent)
+            bench.record_failure(UNITS, row, server.name, sent)
             return
         completion = complete(s3, upload_id)
         is_complete = True
@@ -118,13 +117,18 @@ def main() -> None:
     if part_count < options.clients:
         parser.error(f"--clients exceeds the number of parts, {part_count:,}: lower it, or raise --size")
 
+    noun = "client" if options.clients == 1 else "clients"
+    row = f"{options.size:,} MiB in parts of {options.part:,} MiB, {options.clients:,} {noun}"
     parts = make_parts(options.size * MIB, options.part * MIB)
     with Bench(options) as bench:
         bench.start_servers(BUCKET)
         for _ in bench.rounds():
             for server in bench.servers:
-                with buckets.exit_on_error(server, "upload and verify the object"):
-                    measure(bench, server, parts)
+                try:
+                    measure(bench, server, parts, row)
+                except (BotoCoreError, ClientError) as error:
+                    failed = Load(requests=0, seconds=0, bytes=0, errors=1, generator_cpu=0, told=str(error))
+                    bench.record_failure(UNITS, row, server.name, failed)
     bench.exit_after_failures()
 
 

@@ -145,8 +145,9 @@ def test_latency_of_a_run_with_a_failed_request_is_no_result(server, faults, fau
     assert_only_the_users_data(server)
 
 
-def test_upload_with_a_failed_part_is_aborted_and_does_not_lower_the_median(server, faults):
-    faults.arm(refused(503, "SlowDown"), method="PUT", target="partNumber=2")
+@pytest.mark.parametrize(("method", "target"), [("PUT", "partNumber=2"), ("POST", "uploadId")])
+def test_failed_upload_is_aborted_and_does_not_lower_the_median(server, faults, method, target):
+    faults.arm(refused(503, "SlowDown"), method=method, target=target)
     done = run("multipart", "--rounds", "2", "--peer", f"mine={faults.endpoint},{KEYS}")
     assert done.returncode == 1
     [rate] = cells("multipart", "rate").values()
@@ -159,11 +160,10 @@ def test_upload_with_a_failed_part_is_aborted_and_does_not_lower_the_median(serv
 @pytest.mark.parametrize(
     ("fault", "method", "target", "message"),
     [
-        (refused(500, "InternalError"), "POST", "uploadId", "InternalError"),
         (said(lambda body: body[:-1] + bytes([body[-1] ^ 1])), "GET", "/large", "part 3"),
         (said(lambda body: body[:-1]), "GET", "/large", "11,534,335 bytes"),
     ],
-    ids=["failed completion", "changed byte", "missing byte"],
+    ids=["changed byte", "missing byte"],
 )
 def test_upload_that_is_not_stored_correctly_is_no_result(server, faults, fault, method, target, message):
     faults.arm(passed_on, method="GET", target="uploadId")  # the list of parts
