@@ -75,6 +75,5 @@ def test_tests_of_earlier_releases_stay_in_ci():
     modules = sorted((ROOT / "tests/release/releases").glob("test_*.py"))
     text = "".join(module.read_text(encoding="utf-8") for module in modules)
     assert re.findall(r"mark\.full\b.*?def (\w+)", text, re.DOTALL) == [
-        "test_generated_plugin_of_a_release_passes_its_tests",  # only its repeated runs of the kits
         "test_store_that_is_recorded_now_reads_the_same",  # it tests record.py, not a release
     ]
