@@ -119,7 +119,7 @@ def test_server_refuses_to_start_with_a_broken_plugin(distribution, name, how, f
 
 COMMANDS = [
     (["plugins"], 0, "broken  "),
-    (["config", "check"], 0, "bleepstore.yaml: ok"),
+    (["config", "show"], 0, "server:"),
     (["presign", "get", "s3://bucket/key"], 0, "/bucket/key?X-Amz-Algorithm="),
     (["rescan", "data", "--help"], 0, "usage: bleepstore rescan"),
 ]
@@ -140,14 +140,13 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     assert "continuing without" in line
 
 
-@pytest.mark.full
-def test_strict_check_fails_with_a_broken_plugin(distribution):
+@pytest.mark.ci
+def test_config_check_fails_with_a_broken_plugin(distribution):
     site = distribution("shop-old", plugin="broken", requires_api="(9, 0)")
-    done = run_with(site, "config", "check", "--strict")
+    done = run_with(site, "config", "check")
     assert done.returncode == 2
-    (warning,) = [line for line in done.stdout.splitlines() if "will not start" in line]
-    assert warning.startswith("warning: ")
-    assert "plugin" in warning
+    assert "plugin broken of shop-old" in done.stderr
+    assert "will not start" in done.stderr
 
 
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):

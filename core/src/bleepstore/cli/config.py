@@ -87,9 +87,8 @@ def _check(options: Namespace) -> None:
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
         if plugins.problems:
-            warnings.append("the server will not start, because a plugin cannot be used")
-        else:
-            warnings += App(node_settings, plugins.manager).check()
+            raise CommandFailed("the server will not start, because a plugin cannot be used")
+        warnings += App(node_settings, plugins.manager).check()
     name = loaded.path or "no file"
     has_failed = options.strict and warnings
     print_outcome(
