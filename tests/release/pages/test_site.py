@@ -54,7 +54,7 @@ def check_reference(site: Path) -> None:
     members = (member for module in recorded.values() for member in module["members"].items())
     names = {name for name, member in members if member["kind"] != "module"}
     assert names - {anchor.rpartition(".")[2] for anchor in anchors} == set()
-    assert "bleepstore.client.transport.Reply.status" in anchors  # only __init__ sets it
+    assert "bleepstore.client.Reply.status" in anchors  # only __init__ sets it
     text = re.sub(r"<[^>]*>", "", reference)
     assert "bleepstore.testing.Server.redirect" in anchors
     assert "bleepstore_testing" not in text  # users import bleepstore.testing
