@@ -6,7 +6,7 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply, Services
-from bleepstore.plugin import hookimpl
+from bleepstore.plugin import API_VERSION, hookimpl
 from bleepstore.s3.pipeline import Pipeline
 
 try:
@@ -21,7 +21,7 @@ class ServiceHeader:
     """Asks the engine, as nothing that clients see tells it."""
 
     name = "service-header"
-    requires_api = (2, 9)
+    requires_api = API_VERSION  # earlier releases also load this plugin
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from bleepstore.exchange import Services
-from bleepstore.plugin import hookimpl
+from bleepstore.plugin import API_VERSION, hookimpl
 
 VARIABLE = "SHIFTED_CLOCK"
 """Names the file."""
@@ -17,7 +17,7 @@ class ShiftedClock:
     """Changes the wall clock of the process; what measures spans of time goes on."""
 
     name = "shifted-clock"
-    requires_api = (2, 9)
+    requires_api = API_VERSION  # earlier releases also load this plugin
 
     @hookimpl
     def bleepstore_start(self, services: Services) -> None:
