@@ -165,7 +165,7 @@ def broken_websites(monkeypatch):
 @pytest.mark.anyio
 async def test_feature_that_cannot_be_imported_can_be_disabled(broken_websites, tmp_path):
     with pytest.raises(
-        DiscoveryError, match=r"websites of bleepstore-features: cannot be imported.*\[websites\]"
+        DiscoveryError, match=r"websites of bleepstore-features: cannot be imported.*add websites to"
     ):
         discover()
     app = create_app(Settings(), discover(["websites"]), data=tmp_path / "data")

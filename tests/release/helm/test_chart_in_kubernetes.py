@@ -210,7 +210,7 @@ def test_begun_upgrade_is_completed_after_all_pods_were_stopped(namespace):
     namespace.delete("StatefulSet", NAME)
     for number in range(3):
         namespace.delete("Pod", f"{NAME}-{number}")
-    namespace.upgrade({**THREE, "image": {"tag": "new"}})
+    namespace.upgrade({**THREE, "image": {**THREE["image"], "tag": "new"}})
     spec = namespace.get("StatefulSet", NAME)["spec"]
     assert spec["replicas"] == 3
     assert spec["template"]["spec"]["containers"][0]["image"] == "bleepstore:new"

@@ -8,11 +8,12 @@ import pytest
 
 from tests.release.install.installers import files_of, has_the_default_plugins, pull
 from tests.release.install.installing import DEFAULT_PLUGINS, run, uv_or_pip
-from tests.support.releases.archives import LAST_RELEASE
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(1800), pytest.mark.full]
 
 CHANGE = "# changed by the second pull\n"
+RELEASE_0_7 = "cca0934"
+"""The last release whose wheels pip has cached."""
 
 
 def old_pip(version: str, folder: Path) -> tuple[str, ...]:
@@ -40,7 +41,7 @@ def unchanged_packages(programs: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("version", ["23.0.1", "24.0"])
-def test_pip_upgrades_all_plugins_although_it_has_cached_the_last_release(
+def test_pip_upgrades_all_plugins_although_it_has_cached_an_earlier_release(
     version, programs, checkout, tmp_path
 ):
     clone = tmp_path / "bleepstore-main"  # pip also caches a wheel of this folder
@@ -52,7 +53,7 @@ def test_pip_upgrades_all_plugins_although_it_has_cached_the_last_release(
         # The option also overrides PIP_NO_CACHE_DIR and the configuration files.
         run(*pip, "install", "--cache-dir", str(cache), "--no-compile", ".[aws]", cwd=clone)
 
-    install(files_of(LAST_RELEASE, tmp_path))
+    install(files_of(RELEASE_0_7, tmp_path))
     assert list(cache.glob("wheels/**/bleepstore_backend_local-*.whl"))
 
     install(checkout)
