@@ -1,9 +1,11 @@
 """Checkpoints: which thread runs them, and when."""
 
+import shutil
 import sqlite3
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from bleepstore.sqlite import checkpoints as checkpoints_module
@@ -12,6 +14,8 @@ from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.schema import connect, open_writer
 
 pytestmark = pytest.mark.ci
+
+MIB = 1024 * 1024
 
 
 class Folds:
@@ -176,23 +180,23 @@ def test_log_that_was_emptied_is_written_from_its_beginning(
     assert log.read_bytes()[:32] != first_header
 
 
-def test_log_grows_the_database_by_at_most_the_reserve_on_a_full_disk(
-    folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("disk_mib", "reserve_mib"), [(16, 2), (48, 6), (1024, 16)])
+def test_log_grows_the_database_by_at_most_half_the_reserve_on_a_full_disk(
+    folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch, disk_mib: int, reserve_mib: int
 ) -> None:
     """A longer database would make checkpoints and deletions impossible."""
-    monkeypatch.setattr(checkpoints_module, "GROWTH", 100_000)
-    monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(total=disk_mib * MIB, free=0))
     store = folds()
     store.commit(2)
     store.wait_for_checkpoint()
     monkeypatch.setattr(checkpoints_module, "INTERVAL", 60)
     longest = 0
     for number in range(100):
-        store.writing.execute("INSERT INTO inline VALUES (?, 0, zeroblob(20000))", (str(number),))
+        store.writing.execute("INSERT INTO inline VALUES (?, 0, zeroblob(100000))", (str(number),))
         store.checkpoints.committed()
         longest = max(longest, store.checkpoints._growth())
     assert "writer" in store.runners
-    assert longest <= 100_000
+    assert longest <= reserve_mib * MIB // 2
 
 
 @pytest.mark.parametrize("durable", [True, False])
@@ -263,7 +267,7 @@ def test_long_log_is_shortened_if_the_disk_has_little_space(
     folds: Callable[[], Folds], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setattr(checkpoints_module, "LOG_BYTES", 100_000)
-    monkeypatch.setattr(Checkpoints, "_has_little_space", lambda _: True)
+    monkeypatch.setattr(checkpoints_module, "ROOMY", 1 << 40)
     store = folds()
     log = tmp_path / "metadata.db-wal"
     store.checkpoints._ended.set()  # only the writer runs checkpoints

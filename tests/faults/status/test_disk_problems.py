@@ -103,9 +103,9 @@ def test_sessions_are_issued_and_keys_are_disabled_on_a_full_disk(tmp_path):
 
 
 @contextmanager
-def small_disk(folder):
+def small_disk(folder, mebibytes=48):
     folder.mkdir(parents=True)
-    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", folder], check=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", folder], check=True)
     try:
         yield
     finally:

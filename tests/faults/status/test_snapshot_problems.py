@@ -167,7 +167,8 @@ if can_mount():
             await store.copy("photos", "monday")
             await store.copy("photos", "running", rows=10)
 
-        with small_disk(tmp_path / "data"):
+        # The object, the database, its log and its reserve take about 53 MiB.
+        with small_disk(tmp_path / "data", mebibytes=60):
             try:
                 hold.touch()
                 on_store(server.start().data, begin, server.configure())

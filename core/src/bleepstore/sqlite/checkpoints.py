@@ -24,7 +24,7 @@ import time
 from pathlib import Path
 
 from bleepstore.metadata import MetadataBusy
-from bleepstore.sqlite.disk_reserve import MAX_RESERVE, DiskReserve
+from bleepstore.sqlite.disk_reserve import DiskReserve, reserve_size
 from bleepstore.sqlite.files.wal_mismatch import FoldedNote
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage.disk_files import sync_file
@@ -50,9 +50,6 @@ ROOMY = 16
 """A disk has enough space if this many logs fit into the free part."""
 STEP = 1024 * 1024
 """Bytes per write while the log is lengthened: a commit may have to wait for one write."""
-GROWTH = MAX_RESERVE // 2
-"""Bytes by which the log may lengthen the database if the disk has little space. The reserve must be able to
-give as much: otherwise a full disk could take neither a checkpoint nor deletions."""
 
 log = logging.getLogger("bleepstore.sqlite")
 
@@ -127,8 +124,8 @@ class Checkpoints:
         self._due = 0
         """How often the writer still tries to checkpoint the rest. Readers of older states can prevent it."""
         self._failing = False
-        self._scarce = self._has_little_space()
-        if self._scarce and self._growth() > 0:
+        self._max_growth = self._growth_limit()
+        if self._max_growth is not None and self._growth() > 0:
             # A killed server has left its log, and its reserve was deleted. Deletions must not fill that
             # space with more log, or the database could never grow enough for a checkpoint.
             self._fold(self._connection)
@@ -149,7 +146,8 @@ class Checkpoints:
         if self._commits == 0:
             self._note.folded()
         self._commits += 1
-        is_urgent = self._scarce and self._needs_checkpoint()
+        max_growth = self._max_growth
+        is_urgent = max_growth is not None and self._needs_checkpoint(max_growth)
         if (self._due or is_urgent) and self._folding.acquire(blocking=is_urgent):
             try:
                 pages, folded = self._fold(self._writing)
@@ -168,9 +166,9 @@ class Checkpoints:
             self._fold(self._connection, "RESTART")
             self._due = 0
 
-    def _needs_checkpoint(self) -> bool:
+    def _needs_checkpoint(self, max_growth: int) -> bool:
         # On a disk with little space, the log must not take what the database or the objects need.
-        if self._growth() > (0 if self._failing else GROWTH):
+        if self._growth() > (0 if self._failing else max_growth):
             return True
         if is_long := Path(f"{self._path}-wal").stat().st_size > LOG_BYTES:
             self._writing.execute(f"PRAGMA journal_size_limit = {LOG_BYTES}")  # the next reset shortens it
@@ -181,12 +179,16 @@ class Checkpoints:
         (pages,) = self._writing.execute("PRAGMA page_count").fetchone()
         return int(pages) * PAGE - self._path.stat().st_size
 
-    def _has_little_space(self) -> bool:
+    def _growth_limit(self) -> int | None:
+        """Bytes by which the log may lengthen the database. ``None`` if the disk has enough space.
+
+        The reserve must be able to give as much, or a full disk would take neither checkpoints nor deletions.
+        """
         try:
             disk = shutil.disk_usage(self._path.parent)
         except OSError:  # the folder was moved, but the files are open and checkpoints continue
-            return False
-        return disk.free < ROOMY * LOG_BYTES
+            return None
+        return reserve_size(disk.total) // 2 if disk.free < ROOMY * LOG_BYTES else None
 
     def _run(self) -> None:
         self._news.wait()
@@ -206,7 +208,7 @@ class Checkpoints:
                 if self._folded_version is not None and self._folded_version == self._data_version():
                     continue
                 pages, folded = self._fold(self._connection)
-                self._scarce = self._has_little_space()
+                self._max_growth = self._growth_limit()
             tries += 1
             # If a long read, such as a backup, holds the log, the writer must not inherit all that is left.
             if pages < LOG_PAGES or before == folded < pages:

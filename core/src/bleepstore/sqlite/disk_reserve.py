@@ -85,12 +85,12 @@ def _space_for_jobs(db: sqlite3.Connection) -> int:
     space = disk.free + path.stat().st_size - (pages - free_pages) * page_size
     with contextlib.suppress(FileNotFoundError):
         space += path.with_name(f"{path.name}-reserve").stat().st_size
-    return space - _reserve_size(disk.total) // LEFT_BY_JOBS
+    return space - reserve_size(disk.total) // LEFT_BY_JOBS
 
 
 def full_below(disk_bytes: int) -> int:
     """The free bytes below which a disk counts as full: a reserve that was given up cannot be made again."""
-    return _reserve_size(disk_bytes) + SLACK
+    return reserve_size(disk_bytes) + SLACK
 
 
 def nearly_full_below(disk_bytes: int) -> int:
@@ -98,7 +98,8 @@ def nearly_full_below(disk_bytes: int) -> int:
     return max(min(disk_bytes // 4, 256 * 1024**2), min(disk_bytes // 10, 5 * 1024**3), disk_bytes // 50)
 
 
-def _reserve_size(disk_bytes: int) -> int:
+def reserve_size(disk_bytes: int) -> int:
+    """The bytes of the reserve on a disk of this size."""
     return min(MAX_RESERVE, disk_bytes // SHARE)
 
 
@@ -125,7 +126,7 @@ class DiskReserve:
             if not self.kept:
                 try:
                     disk = shutil.disk_usage(self._path.parent)
-                    size = _reserve_size(disk.total)
+                    size = reserve_size(disk.total)
                     if disk.free < size + SLACK:
                         return False
                     self._make(size)
