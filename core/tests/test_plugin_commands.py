@@ -145,8 +145,9 @@ def test_config_check_fails_with_a_broken_plugin(distribution):
     site = distribution("shop-old", plugin="broken", requires_api="(9, 0)")
     done = run_with(site, "config", "check")
     assert done.returncode == 2
-    assert "plugin broken of shop-old" in done.stderr
-    assert "will not start" in done.stderr
+    (line,) = done.stderr.splitlines()
+    assert line.startswith("bleepstore: plugin broken of shop-old: ")
+    assert line.endswith("add broken to plugins.disabled")
 
 
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):

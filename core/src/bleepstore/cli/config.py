@@ -56,7 +56,7 @@ def _check(options: Namespace) -> None:
     from bleepstore.config.named_files import check_exclusions, check_files, check_folder
     from bleepstore.config.variable_files import minio_warnings
 
-    loaded, plugins = configuration(options.config)
+    loaded, plugins = configuration(options.config, lenient=False)
     if is_located(loaded.settings):
         settings = with_recorded_exclusions(loaded.settings, database_path(loaded.settings), serves=True)
         loaded = replace(loaded, settings=settings)
@@ -86,8 +86,6 @@ def _check(options: Namespace) -> None:
             warnings += map(loaded.with_source, exclusion_warnings)
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
-        if plugins.problems:
-            raise CommandFailed("the server will not start, because a plugin cannot be used")
         warnings += App(node_settings, plugins.manager).check()
     name = loaded.path or "no file"
     has_failed = options.strict and warnings
