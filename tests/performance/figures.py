@@ -121,6 +121,7 @@ def table_with_variation(figures: Sequence[Figure]) -> str:
         f"Medians of {rounds} rounds, which deviate by up to {median(deviations):.0%} in a typical cell "
         f"and {max(deviations):.0%} in the worst."
     )
-    if len(repeated) < len(figures):
-        note += f"\n{len(figures) - len(repeated)} of the {len(figures)} figures are from one run."
+    measured = [figure for figure in figures if figure.values]
+    if len(repeated) < len(measured):
+        note += f"\n{len(measured) - len(repeated)} of the {len(measured)} figures are from one run."
     return f"{table(figures)}\n\n*{note}*"
