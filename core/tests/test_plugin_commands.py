@@ -147,7 +147,7 @@ def test_config_check_fails_with_a_broken_plugin(distribution):
     assert done.returncode == 2
     (line,) = done.stderr.splitlines()
     assert line.startswith("bleepstore: plugin broken of shop-old: ")
-    assert line.endswith("add broken to plugins.disabled")
+    assert line.endswith("remove its settings and add broken to plugins.disabled")
 
 
 def test_command_on_a_store_warns_once_of_a_broken_plugin(distribution):

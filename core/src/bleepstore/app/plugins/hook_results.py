@@ -29,7 +29,7 @@ class StartFailed(CommandFailed):
 
 def remedy(plugin: str) -> str:
     """The end of a message: how to start the server without a plugin."""
-    return f"to start the server without it, add {plugin} to plugins.disabled"
+    return f"to start the server without it, remove its settings and add {plugin} to plugins.disabled"
 
 
 @contextlib.contextmanager
