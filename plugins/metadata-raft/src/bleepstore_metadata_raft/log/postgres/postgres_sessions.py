@@ -81,7 +81,8 @@ class Sessions:
 
     async def fetch(self, query: str, *arguments: Any) -> Sequence[Any]:
         """Run a statement as a transaction, and return its rows."""
-        return await self._run(lambda session: session.fetch(query, *arguments))
+        rows: Sequence[Any] = await self._run(lambda session: session.fetch(query, *arguments))
+        return rows
 
     async def execute(self, script: str) -> None:
         """Run several statements as one transaction."""
