@@ -1,6 +1,7 @@
 # The server of this checkout as an image: `docker build -t bleepstore .`, then
 #   docker run -p 9000:9000 -p 9001:9001 -v objects:/data -e MINIO_ROOT_USER=team -e MINIO_ROOT_PASSWORD=a-secret-of-yours bleepstore
 # The replacement for MinIO's image is `docker build --target minio -t bleepstore:minio .`: docs/from-minio/compose.md.
+# On Python 3.14 and newer, an idle server needs more than 50 MB.
 FROM python:3.13-slim AS programs
 # Health checks call curl. The base has no table of content types, which served folders and imports need.
 RUN apt-get update \

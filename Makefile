@@ -7,9 +7,10 @@ VENV := .venv
 ISOLATED_VENV := .venv-isolated
 NEWEST_VENV := .venv-newest
 MODEL_VENV := .venv-model
-ISOLATED_TARGETS := test-slow test
 BIN := $(VENV)/bin
-PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3; do \
+# The newest Python for which all libraries of the tests are built. CONTRIBUTING.md explains the versions.
+PYTHON_VERSION := $(shell cat .python-version)
+PYTHON ?= $(shell for p in python$(PYTHON_VERSION) python3.15 python3.13 python3.12 python3.11 python3; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 CLOUDS := plugins/backend-aws plugins/backend-gcp plugins/backend-azure
 PLUGINS := $(CLOUDS) plugins/metadata-raft plugins/select
@@ -42,7 +43,7 @@ help:
 	@echo "make check                                        check format, lint, types and imports"
 	@echo "make format                                       format the code"
 	@echo "make test [OPTIONS=\"-k NAME\"]                     run the quick tests (aim: 2 minutes)"
-	@echo ".ci/run                                           run make check, make test and make test-ci (aim: 30 minutes)"
+	@echo ".ci/run                                           run make check, make test-pythons and make test-ci (aim: 30 minutes)"
 	@echo "make test-full [SUITE=NAME] [SEED=N] [RESUME=1]   run all tests, or those of one suite, with all rounds"
 	@echo "make schemas                                      write the generated files: schemas, parts of docs/ and specs/"
 	@echo "make docs                                         build the manual as a site in build/site, and check its links"
@@ -55,6 +56,7 @@ help-all: help
 	@echo "make test-ci                                      run the tests of the level ci"
 	@echo "make test-slow                                    run the tests that are not quick and need only Python"
 	@echo "make test-isolated                                run test-slow and test without the packages for development"
+	@echo "make test-pythons                                 run the quick tests on the oldest and the newest Python"
 	@echo "make test-newest                                  test with the newest version of every dependency"
 	@echo "make test-model                                   compare the server with the model of S3 in the newest botocore"
 	@echo "make test-system                                  run the tests that need other programs, without the clients"
@@ -99,9 +101,9 @@ define install
 		$(BIN)/python -m pip --python $(1) install --quiet --disable-pip-version-check --no-input $(2); }
 endef
 
-# $(call python_environment,DIRECTORY,PACKAGES): create a separate environment for programs that tests start.
+# $(call python_environment,DIRECTORY,PACKAGES[,PYTHON]): create a separate environment for programs that tests start.
 define python_environment
-	$(PYTHON) -m venv --clear --without-pip $(1)
+	$(or $(3),$(PYTHON)) -m venv --clear --without-pip $(1)
 	$(call install,$(1)/bin/python,$(2))
 endef
 
@@ -131,6 +133,7 @@ serve: $(VENV)/.runtime
 	@exec $(BIN)/bleepstore serve $(DIR) --port $(PORT)
 
 include tests/support/system.mk
+include tests/support/pythons.mk
 include tests/protocol/clients/environments.mk
 include tests/protocol/hostile/environment.mk
 include tests/support/emulators/emulators.mk
@@ -168,7 +171,7 @@ test-slow: $(VENV)/.tests
 
 # Other commands add packages to $(VENV), and a test that needs one of them would fail only in a fresh clone.
 test-isolated:
-	@status=0; for target in $(ISOLATED_TARGETS); do \
+	@status=0; for target in test-slow test; do \
 		$(MAKE) --no-print-directory $$target VENV=$(ISOLATED_VENV) || status=1; done; exit $$status
 
 # As on a Mac, a process starts with a limit of 256 open files, and TMPDIR is a long path behind a symbolic link.

@@ -36,7 +36,7 @@ jobs:
           [ -n "$IMAGE" ] || fail "the repository variable IMAGE is missing"
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: make release-check PYTHON=python
         env:
           REPOSITORY_FILES: ${{ github.server_url }}/${{ github.repository }}/blob/${{ inputs.version }}
@@ -58,7 +58,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -79,7 +79,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - uses: actions/download-artifact@v8
         with:
           name: distributions

@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   ci:
-    name: .ci/run (Linux, Python 3.11)
+    name: .ci/run (Linux)
     runs-on: ubuntu-latest
     timeout-minutes: 120
     container: # tests/README.md has the reasons ("GitHub's runners")

@@ -23,8 +23,8 @@ endef
 # A Python built with profile-guided and link-time optimisation, as those that most people install. Many machines
 # for continuous integration have one that was compiled without.
 OPTIMISED := .tools/python
-$(OPTIMISED)/.installed: tests/support/system.mk
-	$(call from_conda_forge,$(OPTIMISED),python=3.11)
+$(OPTIMISED)/.installed: tests/support/system.mk .python-version
+	$(call from_conda_forge,$(OPTIMISED),python=$(PYTHON_VERSION))
 	@touch $@
 
 # A reverse proxy in Go. Debian's version cannot take over a socket that listens on a free port.

@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
 HERE = Path(__file__).parent
 CLIENTS = ROOT / ".tools" / "clients"
 VERSIONS = {"newest": "data-stack", "older": "data-stack-old"}
+PYTHONS = {"newest": sys.executable, "older": ROOT / ".tools/pythons/3.11/venv/bin/python"}
 
 # The addresses are reserved for documentation.
 PROFILES = """
@@ -83,7 +84,8 @@ def run_project(tmp_path):
         }
         command = [
             *("unshare", "--map-root-user", "--net", sys.executable, HERE / "loopback_only.py"),
-            *(sys.executable, "-m", "pytest", "-p", "bleepstore.pytest_plugin", f"--basetemp={tmp_path}/t"),
+            *(PYTHONS[versions], "-m", "pytest", "-p", "bleepstore.pytest_plugin"),
+            f"--basetemp={tmp_path}/t",
             *arguments,
         ]
         done = subprocess.run(

@@ -12,6 +12,12 @@ $(CLIENTS)/%/.installed: tests/protocol/clients/requirements/%.txt | $(BIN)/uv
 	$(call python_environment,$(@D),-r $<)
 	@touch $@
 
+# These old versions are not built for a newer Python.
+$(CLIENTS)/data-stack-old/.installed: tests/protocol/clients/requirements/data-stack-old.txt \
+		| $(BIN)/uv $(OLDEST_PYTHON)/.installed
+	$(call python_environment,$(@D),-r $<,$(OLDEST_PYTHON)/bin/python)
+	@touch $@
+
 # --- clients that are not Python packages -------------------------------------------------------
 # Each rule starts from an empty folder, so that nothing of an older version stays.
 

@@ -34,7 +34,9 @@ def test_no_skip_of_a_named_test_is_allowed():
 
 def test_ci_runs_both_levels_without_a_filter():
     script, makefile = ((ROOT / name).read_text(encoding="utf-8") for name in (".ci/run", "Makefile"))
-    assert script.endswith(" ISOLATED_TARGETS=test test-ci\n")
-    assert "OPTIONS" not in script
+    assert script.endswith(" check test-pythons test-ci\n")
+    pythons = (ROOT / "tests/support/pythons.mk").read_text(encoding="utf-8")
+    assert "--no-print-directory test VENV=" in pythons
+    assert "OPTIONS" not in script + pythons
     recipes = re.findall(r"^(test|test-ci): \$.*\n\t.* \$\(PARALLEL\) (.*)", makefile, re.MULTILINE)
     assert recipes == [("test", "--levels=quick $(OPTIONS)"), ("test-ci", "--levels=ci $(OPTIONS)")]
