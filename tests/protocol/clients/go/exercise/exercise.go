@@ -40,7 +40,7 @@ func small() []byte {
 
 func large() []byte {
 	var made []byte
-	for n := 0; n < 18*MiB/32; n++ {
+	for n := range 18 * MiB / 32 {
 		sum := sha256.Sum256([]byte(fmt.Sprint(n)))
 		made = append(made, sum[:]...)
 	}

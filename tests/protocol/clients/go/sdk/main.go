@@ -74,8 +74,7 @@ func list(prefix, delimiter string) (keys, prefixes []string) {
 }
 
 func code(err error) string {
-	var fault smithy.APIError
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[smithy.APIError](err); ok {
 		return fault.ErrorCode()
 	}
 	return fmt.Sprint(err)
@@ -255,14 +254,12 @@ func many() {
 		work, failures := make(chan string), make(chan error, len(all))
 		var lanes sync.WaitGroup
 		for range 16 {
-			lanes.Add(1)
-			go func() {
-				defer lanes.Done()
+			lanes.Go(func() {
 				for key := range work {
 					_, err := put(key, []byte("x"))
 					failures <- err
 				}
-			}()
+			})
 		}
 		for _, key := range all {
 			work <- key

@@ -30,11 +30,10 @@ var (
 )
 
 func code(err error) string {
-	var fault smithy.APIError
 	if err == nil {
 		return ""
 	}
-	if errors.As(err, &fault) {
+	if fault, ok := errors.AsType[smithy.APIError](err); ok {
 		return fault.ErrorCode()
 	}
 	return err.Error()
