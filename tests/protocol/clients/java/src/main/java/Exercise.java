@@ -1,11 +1,4 @@
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.security.MessageDigest;
-import java.util.Arrays;
-import java.util.HexFormat;
-import java.util.List;
-import java.util.Random;
-import java.util.concurrent.Callable;
+import module java.base;
 
 /** Where the server is, what is stored there, and how to report (as scripts/exercise.py does). */
 final class Exercise {
@@ -44,7 +37,7 @@ final class Exercise {
     private static byte[] digest(String algorithm, byte[] body) {
         try {
             return MessageDigest.getInstance(algorithm).digest(body);
-        } catch (java.security.GeneralSecurityException error) {
+        } catch (GeneralSecurityException error) {
             throw new IllegalStateException(error);
         }
     }
@@ -64,8 +57,8 @@ final class Exercise {
             System.out.printf("{\"done\": %s}%n", quoted(operation));
         } catch (Exception | AssertionError error) {
             failed = true;
-            java.io.StringWriter trace = new java.io.StringWriter();
-            error.printStackTrace(new java.io.PrintWriter(trace));
+            StringWriter trace = new StringWriter();
+            error.printStackTrace(new PrintWriter(trace));
             System.out.printf("{\"failed\": %s, \"why\": %s}%n", quoted(operation), quoted(trace.toString()));
         }
     }
@@ -93,7 +86,7 @@ final class Exercise {
         try {
             work.call();
         } catch (Exception error) {
-            Throwable cause = error instanceof java.util.concurrent.CompletionException ? error.getCause() : error;
+            Throwable cause = error instanceof CompletionException ? error.getCause() : error;
             if (kind.isInstance(cause)) {
                 return kind.cast(cause);
             }
@@ -102,7 +95,7 @@ final class Exercise {
         throw new AssertionError("was not refused");
     }
 
-    static Path file(Path folder, String name, byte[] body) throws java.io.IOException {
+    static Path file(Path folder, String name, byte[] body) throws IOException {
         Path path = folder.resolve(name);
         Files.createDirectories(path.getParent());
         return Files.write(path, body);

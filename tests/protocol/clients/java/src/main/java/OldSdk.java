@@ -1,4 +1,4 @@
-import static java.util.stream.Collectors.toList;
+import module java.base;
 
 import com.amazonaws.client.builder.AwsClientBuilder.EndpointConfiguration;
 import com.amazonaws.services.s3.AmazonS3;
@@ -7,18 +7,6 @@ import com.amazonaws.services.s3.iterable.S3Objects;
 import com.amazonaws.services.s3.model.*;
 import com.amazonaws.services.s3.transfer.TransferManager;
 import com.amazonaws.services.s3.transfer.TransferManagerBuilder;
-import java.io.ByteArrayInputStream;
-import java.io.File;
-import java.net.HttpURLConnection;
-import java.net.URL;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.util.Arrays;
-import java.util.Date;
-import java.util.List;
-import java.util.Map;
-import java.util.stream.IntStream;
-import java.util.stream.StreamSupport;
 
 /** aws-sdk-java 1, which Hadoop 3.3 and much else still has: the client with its defaults, its transfer manager. */
 final class OldSdk {
@@ -51,7 +39,7 @@ final class OldSdk {
 
     private List<String> keys(String prefix) {
         return StreamSupport.stream(S3Objects.withPrefix(s3, BUCKET, prefix).spliterator(), false)
-                .map(S3ObjectSummary::getKey).collect(toList());
+                .map(S3ObjectSummary::getKey).toList();
     }
 
     private void everything() throws Exception {
@@ -86,9 +74,9 @@ final class OldSdk {
         });
         Exercise.doing("owners", () -> {
             // It reads listings as a stream, and knows of an entry what it has seen until then.
-            Exercise.equal(s3.listObjectsV2(BUCKET).getObjectSummaries().get(0).getBucketName(), BUCKET);
-            Exercise.equal(s3.listVersions(BUCKET, "").getVersionSummaries().get(0).getBucketName(), BUCKET);
-            Exercise.equal(s3.listBuckets().get(0).getOwner(), s3.getS3AccountOwner());
+            Exercise.equal(s3.listObjectsV2(BUCKET).getObjectSummaries().getFirst().getBucketName(), BUCKET);
+            Exercise.equal(s3.listVersions(BUCKET, "").getVersionSummaries().getFirst().getBucketName(), BUCKET);
+            Exercise.equal(s3.listBuckets().getFirst().getOwner(), s3.getS3AccountOwner());
         });
         transfers();
         for (String key : Exercise.AWKWARD_KEYS) {
@@ -128,7 +116,7 @@ final class OldSdk {
     }
 
     private void many() {
-        List<String> all = IntStream.range(0, 1500).mapToObj(n -> String.format("many/%d/%04d", n / 500, n)).collect(toList());
+        List<String> all = IntStream.range(0, 1500).mapToObj(n -> String.format("many/%d/%04d", n / 500, n)).toList();
         Exercise.doing("list 1,500 keys", () -> {
             all.parallelStream().forEach(key -> put(key, new byte[] {1}, new ObjectMetadata()));
             Exercise.equal(keys("many/"), all);

@@ -1,22 +1,5 @@
-import static java.util.stream.Collectors.toList;
+import module java.base;
 
-import java.io.ByteArrayInputStream;
-import java.net.HttpURLConnection;
-import java.net.URI;
-import java.net.URL;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.security.MessageDigest;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.Base64;
-import java.util.List;
-import java.util.Map;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 import software.amazon.awssdk.core.async.AsyncRequestBody;
 import software.amazon.awssdk.core.async.AsyncResponseTransformer;
 import software.amazon.awssdk.core.async.BlockingInputStreamAsyncRequestBody;
@@ -87,7 +70,7 @@ final class Sdk {
 
     private List<String> keys(String prefix) {
         return s3.listObjectsV2Paginator(b -> b.bucket(BUCKET).prefix(prefix)).contents().stream()
-                .map(S3Object::key).collect(toList());
+                .map(S3Object::key).toList();
     }
 
     private void objects() {
@@ -226,24 +209,20 @@ final class Sdk {
             all.add(String.format("many/%d/%04d", n / 500, n));
         }
         Exercise.doing("list 1,500 keys", () -> {
-            ExecutorService lanes = Executors.newFixedThreadPool(16);
-            List<Future<PutObjectResponse>> waiting = new ArrayList<>();
-            for (String key : all) {
-                waiting.add(lanes.submit(() -> put(key, new byte[] {1})));
+            try (ExecutorService lanes = Executors.newFixedThreadPool(16)) {
+                for (var one : all.stream().map(key -> lanes.submit(() -> put(key, new byte[] {1}))).toList()) {
+                    one.get();
+                }
             }
-            for (Future<PutObjectResponse> one : waiting) {
-                one.get();
-            }
-            lanes.shutdown();
             Exercise.equal(keys("many/"), all);
             List<String> folders = s3.listObjectsV2Paginator(b -> b.bucket(BUCKET).prefix("many/").delimiter("/"))
-                    .commonPrefixes().stream().map(CommonPrefix::prefix).collect(toList());
+                    .commonPrefixes().stream().map(CommonPrefix::prefix).toList();
             Exercise.equal(folders, List.of("many/0/", "many/1/", "many/2/"));
         });
         Exercise.doing("delete many", () -> {
             for (List<String> half : List.of(all.subList(0, 1000), all.subList(1000, 1500))) {
                 List<ObjectIdentifier> entries =
-                        half.stream().map(key -> ObjectIdentifier.builder().key(key).build()).collect(toList());
+                        half.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
                 DeleteObjectsResponse reply = s3.deleteObjects(b -> b.bucket(BUCKET).delete(d -> d.objects(entries)));
                 Exercise.equal(reply.deleted().size() + reply.errors().size() * 10000, half.size());
             }
@@ -256,7 +235,7 @@ final class Sdk {
         connection.setRequestMethod(method);
         headers.forEach((name, values) -> {
             if (!name.equalsIgnoreCase("host")) {
-                connection.setRequestProperty(name, values.get(0));
+                connection.setRequestProperty(name, values.getFirst());
             }
         });
         if (body != null) {

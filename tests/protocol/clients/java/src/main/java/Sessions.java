@@ -1,5 +1,5 @@
-import java.net.URI;
-import java.time.Duration;
+import module java.base;
+
 import software.amazon.awssdk.core.async.AsyncRequestBody;
 import software.amazon.awssdk.core.interceptor.Context;
 import software.amazon.awssdk.core.interceptor.ExecutionAttributes;
