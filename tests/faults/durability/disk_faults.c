@@ -28,11 +28,11 @@ static char root[PATH_MAX];
 static size_t root_length;
 
 #define NEXT(name)                                                                                          \
-    static __typeof__(&name) real;                                                                          \
+    static typeof(&name) real;                                                                              \
     if (!real)                                                                                              \
-    real = (__typeof__(&name))dlsym(RTLD_NEXT, #name)
+    real = (typeof(&name))dlsym(RTLD_NEXT, #name)
 
-__attribute__((constructor)) static void begin(void) {
+[[gnu::constructor]] static void begin(void) {
     const char *path = getenv("DISK_FAULTS"), *folder = getenv("DISK_ROOT");
     if (!path || !folder)
         return;
@@ -46,41 +46,41 @@ __attribute__((constructor)) static void begin(void) {
     faults = found;
 }
 
-static int below(const char *path) {
+static bool below(const char *path) {
     return !strncmp(path, root, root_length) && path[root_length] == '/';
 }
 
-static int is_next_to_reserve(const char *path) {
+static bool is_next_to_reserve(const char *path) {
     char reserve[PATH_MAX];
     snprintf(reserve, sizeof reserve, "%.*s/metadata.db-reserve", (int)(strrchr(path, '/') - path), path);
     return !access(reserve, F_OK);
 }
 
-static int fails(int what, const char *path) {
+static bool fails(int what, const char *path) {
     if (!faults || !faults[what] || !below(path))
-        return 0;
+        return false;
     if (faults[what] == UNTIL_RELIEVED && !is_next_to_reserve(path))
-        return 0;
+        return false;
     errno = faults[what] == UNTIL_RELIEVED ? ENOSPC : faults[what];
-    return 1;
+    return true;
 }
 
 /* For an open file, or for a name in an open folder. */
-static int fails_at(int what, int fd, const char *name) {
+static bool fails_at(int what, int fd, const char *name) {
     char link[64], path[PATH_MAX];
     if (!faults || !faults[what])
-        return 0;
+        return false;
     if (name && (name[0] == '/' || fd == AT_FDCWD))
         return fails(what, name);
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     ssize_t length = readlink(link, path, sizeof path - 1);
     if (length <= 0)
-        return 0;
+        return false;
     snprintf(path + length, sizeof path - length, "%s%s", name ? "/" : "", name ? name : "");
     return fails(what, path);
 }
 
-static int file_fails(int what, int fd) {
+static bool file_fails(int what, int fd) {
     struct stat found;
     if (what == SYNCS && faults && faults[FOLDER_SYNCS] && !fstat(fd, &found) && S_ISDIR(found.st_mode))
         what = FOLDER_SYNCS;

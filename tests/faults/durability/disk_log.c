@@ -50,13 +50,13 @@ static uint64_t room;
 static char root[PATH_MAX];
 static size_t root_length;
 
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 #define NEXT(name)                                                                                          \
-    static __typeof__(&name) real;                                                                          \
+    static typeof(&name) real;                                                                              \
     if (!real)                                                                                              \
     real = REAL(name)
 
-__attribute__((constructor)) static void begin(void) {
+[[gnu::constructor]] static void begin(void) {
     const char *path = getenv("DISK_LOG"), *folder = getenv("DISK_ROOT");
     if (!path || !folder)
         return;
@@ -93,7 +93,7 @@ static void unlock(void) {
         pthread_mutex_unlock(&header->changing);
 }
 
-static int below(const char *path) {
+static bool below(const char *path) {
     return mapped && path && !strncmp(path, root, root_length) && path[root_length] == '/';
 }
 
@@ -119,11 +119,12 @@ static void note(uint32_t kind, uint64_t inode, uint64_t offset, const char *pat
 }
 
 /* Whether a descriptor is of a file or a folder below the root; its name and number. */
-static int ours(int fd, char *path, uint64_t *inode) {
+static bool ours(int fd, char *path, uint64_t *inode) {
     struct stat found;
     if (!mapped)
-        return 0;
-    int kept = errno, is = 0;
+        return false;
+    int kept = errno;
+    bool is = false;
     char name[64];
     if (!fstat(fd, &found) && (S_ISREG(found.st_mode) || S_ISDIR(found.st_mode))) {
         snprintf(name, sizeof name, "/proc/self/fd/%d", fd);

@@ -11,10 +11,11 @@ from pathlib import Path
 def compiled(source: Path, folder: Path) -> Path:
     """The library that a source gives, in a folder."""
     compiler = os.environ.get("CC") or shutil.which("cc") or shutil.which("gcc")
-    assert compiler, "a C compiler is needed (Debian: gcc and libc6-dev)"
+    assert compiler, "a compiler for C23 is needed, such as GCC 16"
     library = folder / f"{source.stem}.so"
     command = [
         compiler,
+        "-std=c23",
         "-shared",
         "-fPIC",
         "-O2",

@@ -25,25 +25,25 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define REAL(name) ((__typeof__(&name))dlsym(RTLD_NEXT, #name))
+#define REAL(name) ((typeof(&name))dlsym(RTLD_NEXT, #name))
 #define FAIL(number) (errno = (number), -1)
 /* F_SETSIG marks an open file, and so also the duplicates of its descriptor. */
 #define CREATED SIGUSR2
 
-static int simulates(const char *name) {
+static bool simulates(const char *name) {
     const char *chosen = getenv("FILE_SYSTEM");
     return chosen && !strcmp(chosen, name);
 }
 
 /* Whether the folder that contains a path is part of the simulation. */
-static int inside(const char *path) {
+static bool inside(const char *path) {
     char folder[PATH_MAX], real[PATH_MAX];
     const char *top = getenv("FILE_SYSTEM_AT"), *last = strrchr(path, '/');
     snprintf(folder, sizeof folder, "%.*s", last ? (int)(last - path) : 1, last ? path : ".");
     return top && realpath(folder, real) && !strncmp(real, top, strlen(top));
 }
 
-static int file_inside(int file) {
+static bool file_inside(int file) {
     char link[64], path[PATH_MAX] = {0};
     snprintf(link, sizeof link, "/proc/self/fd/%d", file);
     return readlink(link, path, sizeof path - 1) > 0 && inside(path);
@@ -64,7 +64,7 @@ int open64(const char *path, int flags, ...) {
     va_start(more, flags);
     int mode = va_arg(more, int);
     va_end(more);
-    int creates = simulates("created-lock") && flags & O_CREAT && inside(path) && access(path, F_OK);
+    bool creates = simulates("created-lock") && flags & O_CREAT && inside(path) && access(path, F_OK);
     int file = REAL(open64)(path, flags, mode);
     if (file >= 0 && creates) fcntl(file, F_SETSIG, CREATED);
     return file;
