@@ -22,8 +22,6 @@ THREADS = 8
 class TestAzureBackend(NativeStorageKit):
     capabilities = Capabilities(layout=Layout.NATIVE, inline=False)
     kept_headers = NativeStorageKit.kept_headers - {"expires"}
-    copies_parts = False
-    """Azurite has no Put Block From URL. ``test_multipart.py`` adds it with a proxy."""
 
     def may_refuse(self, key: str) -> bool:
         """The 1,024 characters include the prefix and the bucket."""

@@ -1,4 +1,4 @@
-"""Multipart uploads, and copies with Put Block From URL, which the emulator does not have."""
+"""Multipart uploads, and copies with Put Block From URL."""
 
 import secrets
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -23,7 +23,7 @@ LARGE = random_bytes(2 * MIB + 1)
 
 @pytest.fixture
 def faults(emulator: str) -> Iterator[Faults]:
-    """A proxy before the emulator that adds Put Block From URL."""
+    """A proxy before the emulator that records requests and injects faults."""
     with faulty(emulator) as faults:
         yield faults
 
@@ -274,7 +274,7 @@ async def test_part_is_not_copied_of_another_state(storage: AzureBackend, source
 async def test_service_that_cannot_copy_parts_is_asked_once(
     make: Callable[..., AzureBackend], faults: Faults, source: Blob, container: ContainerClient
 ):
-    """The emulator answers 501, so the core reads and writes the bytes."""
+    """After a 501, the core reads and writes the bytes."""
     faults.arm(refused(501, "APINotImplemented"), times=9, header="x-ms-copy-source")
     again = make(endpoint=faults.endpoint)
     await again.start(STORE, fresh=False)
@@ -300,12 +300,3 @@ async def test_service_that_is_in_trouble_is_asked_again_whether_it_copies(
     staged = await again.stage_part_copy(upload, 1, secrets.token_hex(16), source, 0, 10)
     assert (await staged.publish()).size == 10
     await again.stop()
-
-
-async def test_emulator_cannot_copy_parts(make: Callable[..., AzureBackend], source: Blob):
-    """If this fails, the emulator has learnt it, and the proxy can be removed."""
-    storage = make()
-    await storage.start(STORE, fresh=False)
-    with pytest.raises(Unsupported, match="Put Block From URL"):
-        await storage.stage_part_copy(await begin(storage), 1, secrets.token_hex(16), source, 0, 10)
-    await storage.stop()

@@ -1,4 +1,4 @@
-"""The emulator of Azure behind ``faulty_http``, which adds encryption scopes and Put Blob From URL.
+"""The emulator of Azure behind ``faulty_http``, which adds encryption scopes.
 
 It was written from the REST reference. It encrypts nothing: it records the scope of each blob, and refuses
 blocks and commits whose scope differs from that of the earlier blocks.
@@ -9,9 +9,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from azure.storage.blob import BlobClient, ContentSettings
-
-from tests.support.emulators.azurite import ACCOUNT, KEY
 from tests.support.emulators.faulty_http import Answer, Faults, Request, ask, error_of, listening
 
 SCOPE = "scope1"
@@ -47,8 +44,7 @@ def _ask(request: Request) -> Answer:
         return _error(409, "BlobUsesCustomerSpecifiedEncryption")
     if request.method == "DELETE" and path in scopes.blocks and path not in scopes.blobs:
         return _error(404, "BlobNotFound")
-    from_url = {"x-ms-copy-source", "x-ms-blob-type"} <= request.headers.keys()
-    status, headers, body = _put_blob_from_url(request) if from_url else ask(request)
+    status, headers, body = ask(request)
     if status < 300 and request.method == "PUT":
         if operation == "block":
             scopes.blocks[path] = scope
@@ -62,25 +58,3 @@ def _ask(request: Request) -> Answer:
 
 def _error(status: int, code: str) -> Answer:
     return error_of(status, code, x_ms_error_code=code)
-
-
-def _put_blob_from_url(request: Request) -> Answer:
-    """Read the source with the signature in its URL, and write it under the precondition of the request."""
-    headers = request.headers
-    emulator = f"http://{request.faults.upstream}"
-    url = urlsplit(headers["x-ms-copy-source"])
-    with BlobClient.from_blob_url(f"{emulator}{url.path}?{url.query}") as source:
-        data = source.download_blob().readall()
-    credential = {"account_name": ACCOUNT, "account_key": KEY}
-    with BlobClient.from_blob_url(f"{emulator}{urlsplit(request.target).path}", credential) as target:
-        etag = target.get_blob_properties().etag if target.exists() else None
-        if headers.get("if-match", etag) != etag or (etag and "if-none-match" in headers):
-            return _error(412, "ConditionNotMet")
-        prefix = "x-ms-meta-"
-        done = target.upload_blob(
-            data,
-            overwrite=True,
-            content_settings=ContentSettings(content_type=headers["x-ms-blob-content-type"]),
-            metadata={name[len(prefix) :]: headers[name] for name in headers if name.startswith(prefix)},
-        )
-    return 201, {"etag": done["etag"]}, b""

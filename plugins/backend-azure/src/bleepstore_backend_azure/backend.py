@@ -180,7 +180,7 @@ class AzureBackend(AzureContainer):
     async def stage_part_copy(
         self, upload: NativeUpload, number: int, name: str, source: Blob, start: int, length: int
     ) -> NativeStaged:
-        """Begin a copy to a part. Raises Unsupported if the service cannot do it, as with Azurite."""
+        """Begin a copy to a part. Raises Unsupported if the service cannot do it."""
         if self._copies_parts is None:
             private = self.blob(private_name(upload))
             self._copies_parts = await self.calls.run(source.name, can_copy_from_url, private)
