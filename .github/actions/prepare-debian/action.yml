@@ -15,20 +15,33 @@ runs:
       shell: sh
     - run: >-
         apt-get install --yes --no-install-recommends
-        curl default-jdk-headless e2fsprogs gcc iproute2 libc6-dev make maven media-types netbase openssl patch procps
+        curl e2fsprogs gcc iproute2 libc6-dev make maven media-types netbase openssl patch procps
         python3-venv sqlite3 tzdata valgrind
       shell: sh
-    # Debian's Go and Node are too old.
+    # Debian's Go, Node, Java, Maven and GCC are too old.
     - uses: actions/setup-go@v6
       with:
         go-version-file: tests/protocol/clients/go/go.mod
         cache: false
     - uses: actions/setup-node@v6
       with:
-        node-version: "20"
+        node-version: "26"
+    - uses: actions/setup-java@v5
+      with:
+        distribution: temurin
+        java-version: "25"
+    - run: |
+        mvn -q -B dependency:unpack -Dartifact=org.apache.maven:apache-maven:3.10.3:tar.gz:bin -DoutputDirectory=/opt
+        echo /opt/apache-maven-3.10.3/bin >> "$GITHUB_PATH"
+      working-directory: /tmp
+      shell: sh
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none
+    - run: |
+        micromamba create --yes --log-level error --prefix /opt/gcc --channel conda-forge gcc=16
+        echo CC=/opt/gcc/bin/gcc >> "$GITHUB_ENV"
+      shell: sh
     # On the same mount as the programs, the cache shares their files through hard links.
     - run: echo "CONDA_PKGS_DIRS=$PWD/.tools/conda-packages" >> "$GITHUB_ENV"
       shell: sh

@@ -44,8 +44,8 @@ $(CLIENTS)/go/.installed: $(GO_CLIENTS)/go.mod $(GO_CLIENTS)/go.sum $(wildcard $
 
 $(CLIENTS)/java/.installed: $(JAVA_CLIENTS)/pom.xml $(wildcard $(JAVA_CLIENTS)/src/main/java/*.java)
 	rm -rf $(@D) && mkdir -p $(@D)
-	MAVEN_OPTS='$(QUICK_JAVA)' mvn -q -B -f $< dependency:copy-dependencies -DoutputDirectory=$(abspath $(@D))/lib
-	javac $(QUICK_JAVA:%=-J%) -encoding UTF-8 -cp '$(@D)/lib/*' -d $(@D)/classes $(filter %.java,$^)
+	MAVEN_OPTS='$(QUICK_JAVA)' mvn -q -B -f $< validate dependency:copy-dependencies -DoutputDirectory=$(abspath $(@D))/lib
+	javac $(QUICK_JAVA:%=-J%) --release 25 -cp '$(@D)/lib/*' -d $(@D)/classes $(filter %.java,$^)
 	@touch $@
 
 $(CLIENTS)/programs/.installed: tests/protocol/clients/programs.yaml
