@@ -175,6 +175,8 @@ def _module(name: str, tree: Json) -> griffe.Module:
 
 def _whole(name: str, tree: Json) -> Json:
     whole = {**tree, "name": name, "lineno": 0, "decorators": [], "filepath": f"{name}.py"}
+    if "bases" in tree:
+        whole["bases"] = []  # griffe cannot explain a base that is only text, so `_beyond` compares them
     if "members" in tree:
         whole["members"] = {key: _whole(key, value) for key, value in tree["members"].items()}
     if "parameters" in tree:

@@ -22,6 +22,9 @@ from tests.support.iam_policies import allow, deny, policy
 from tests.support.query_calls import KeyPair, connect, request_session
 from tests.support.server import ServerProcess
 
+# minio-py tests the truth of an XML element, which Python deprecates since 3.12.
+pytestmark = pytest.mark.filterwarnings("ignore:Testing an element's truth value:DeprecationWarning:minio")
+
 RED = {"content-type": "text/red", "X-Amz-Meta-My-Colour": "r<d"}
 TAGS = {"kind": "test"}
 NOTHING = ({}, None)

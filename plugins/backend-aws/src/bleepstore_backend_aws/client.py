@@ -8,7 +8,7 @@ import functools
 import hashlib
 import ssl
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 import boto3
@@ -93,9 +93,9 @@ class Upstream:
     def pages(self, begins: str, **arguments: Any) -> Iterator[Mapping[str, Any]]:
         """The pages of a listing of all names that have this beginning."""
         paginate = self.client.get_paginator("list_objects_v2").paginate
-        pages: Iterable[Mapping[str, Any]]
-        pages = paginate(Bucket=self.bucket, Prefix=self._full(begins), MaxKeys=PAGE, **arguments)
-        return iter(pages)
+        listing = paginate(Bucket=self.bucket, Prefix=self._full(begins), MaxKeys=PAGE, **arguments)
+        pages: Iterator[Mapping[str, Any]] = iter(listing)
+        return pages
 
     def written_before(self, begins: str, time: float) -> Iterator[str]:
         """The names with this beginning of objects from before a time, in seconds since 1970."""

@@ -66,7 +66,7 @@ def test_extension_that_is_installed_later_is_redirected(server, httpfs, tmp_pat
 
 
 def test_extension_that_is_installed_automatically_is_redirected(server, httpfs, tmp_path):
-    platform, version = duckdb.sql("SELECT platform, version() FROM pragma_platform()").fetchone()
+    [(platform, version)] = duckdb.sql("SELECT platform, version() FROM pragma_platform()").fetchall()
     repository = tmp_path / "repository"
     (repository / version / platform).mkdir(parents=True)
     (repository / version / platform / httpfs.name).symlink_to(httpfs)
@@ -141,7 +141,7 @@ def test_mock_s3_leaves_the_secret_of_the_test_alone(production):
 def test_keys_of_the_shell_return_to_the_settings():
     with mock_aws():
         connection = duckdb.connect()
-        connection.execute("SELECT 1")
+        connection.execute("SELECT 1").fetchall()
     assert connection.sql("SELECT current_setting('s3_access_key_id')").fetchall() == [("AKIAREAL",)]
 
 
