@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Iterable
 from contextlib import suppress
 from time import monotonic
 from typing import Any, TypeVar
@@ -70,6 +70,17 @@ def _end_of_first_turn() -> float:
         turns.first_turn_end = monotonic() + MAX_TURN
         loop.call_soon(turns.end_round)
     return turns.first_turn_end
+
+
+async def shielded(work: Awaitable[T]) -> T:
+    """Wait for ``work``, which continues if the caller is cancelled.
+
+    Since Python 3.14, ``asyncio.shield`` logs a later error of the work, even if other code handles it.
+    """
+    future = asyncio.ensure_future(work)
+    if not future.done():
+        await asyncio.wait((future,))
+    return future.result()
 
 
 async def cancel_all(tasks: Iterable[asyncio.Future[Any]]) -> None:

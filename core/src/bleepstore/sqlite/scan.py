@@ -47,6 +47,7 @@ from bleepstore.sqlite.rows import IS_ENCRYPTED, OVERHEAD, USAGE, usage_values
 from bleepstore.sqlite.schema import connect
 from bleepstore.sqlite.statement_threads import in_thread
 from bleepstore.storage import ENDINGS, Blob
+from bleepstore.turns import shielded
 
 if TYPE_CHECKING:
     import aiosqlite
@@ -176,7 +177,7 @@ class Scan:
 
         opening = asyncio.create_task(_opened(aiosqlite.Connection(connect, PAGE)))
         try:
-            return await asyncio.shield(opening)
+            return await shielded(opening)
         except asyncio.CancelledError:
             await asyncio.wait((opening,))
             if opening.exception() is None:

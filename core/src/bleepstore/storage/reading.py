@@ -15,6 +15,7 @@ from typing import TypeVar
 
 from bleepstore.storage.backend import BackendFailed, Blob, BlobReader, Damaged
 from bleepstore.storage.threads import Block, Calls
+from bleepstore.turns import shielded
 
 FIRST = 1 << 20
 """Bytes of the first range."""
@@ -73,7 +74,7 @@ class RangeReader(BlobReader):
             self._calls.readers.add(self)
         running = self._next(FIRST)
         try:
-            await asyncio.shield(running)
+            await shielded(running)
         except asyncio.CancelledError:
             running.add_done_callback(_look)
             raise
@@ -89,7 +90,7 @@ class RangeReader(BlobReader):
     async def __aiter__(self) -> AsyncIterator[bytes]:
         """Yield the bytes in pieces, and fetch the next range at the same time."""
         while (running := self._running) is not None:
-            fetched = await asyncio.shield(running)
+            fetched = await shielded(running)
             self._running = None
             del running
             if self._at < self.end:

@@ -21,6 +21,7 @@ from typing import Any, Generic, ParamSpec, Protocol, TypeVar
 from bleepstore.storage.backend import Blob, Buffer, StorageFault, TokenMismatch, Unsupported
 from bleepstore.storage.native import NativeStaged
 from bleepstore.storage.threads import Block, Buffers, Calls
+from bleepstore.turns import shielded
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -100,7 +101,7 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
     async def finish(self) -> None:
         """Wait for the running call. If it failed, raise its error, also at every later call."""
         if self._running is not None:
-            await asyncio.shield(self._running)
+            await shielded(self._running)
             self._running = None
 
     async def run(self, work: Callable[_P, _T], *args: _P.args, **kwargs: _P.kwargs) -> _T:
@@ -113,7 +114,7 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
     async def wait_for(self, work: Awaitable[_T]) -> _T:
         """Wait for ``work``, which continues if the caller is cancelled. No other call may be running."""
         running = self._running = asyncio.ensure_future(work)
-        result: _T = await asyncio.shield(running)
+        result: _T = await shielded(running)
         self._running = None
         return result
 
@@ -150,7 +151,7 @@ class ThreadedStaged(NativeStaged, Generic[_B]):
         """Delete everything of this write, even if the caller is cancelled."""
         if self._ending is None:
             self._ending = asyncio.create_task(self.end(), name=f"discard {self.name}")
-        await asyncio.shield(self._ending)
+        await shielded(self._ending)
 
     async def end(self) -> None:
         """Do the work of :meth:`discard`, once."""

@@ -40,7 +40,9 @@ class Connection:
     async def call(self, work: Work[T], *arguments: Any) -> T:
         """Run ``work(sftp, *arguments)`` within the timeout. Raises only StorageFault."""
         # The work continues if the caller is cancelled. Otherwise it could leave a file open on the server.
-        return await asyncio.shield(self.begin(work, *arguments))
+        task = self.begin(work, *arguments)
+        await asyncio.wait((task,))
+        return task.result()
 
     def begin(self, work: Work[T], *arguments: Any) -> asyncio.Task[T]:
         """Like :meth:`call`, in a task that can be awaited later."""
@@ -84,7 +86,8 @@ class Connection:
         try:
             async with asyncio.timeout(self._settings.timeout):
                 # Cancelling the work would not end it: it would wait for a silent server to close its files.
-                return await asyncio.shield(task)
+                await asyncio.wait((task,))
+                return task.result()
         except (*OUTAGES, asyncio.CancelledError):
             ssh.abort()  # all work on this connection fails now, and the next call reconnects
             await asyncio.gather(task, return_exceptions=True)

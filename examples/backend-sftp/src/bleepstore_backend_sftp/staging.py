@@ -52,8 +52,9 @@ class SftpStaged(StagedBlob):
 
     async def _call(self, work: Work[None]) -> None:
         """The work continues if the caller is cancelled, so keep it for ``discard`` to wait for."""
-        self._last_call = self._connection.begin(work)
-        await asyncio.shield(self._last_call)
+        task = self._last_call = self._connection.begin(work)
+        await asyncio.wait((task,))
+        task.result()
 
     async def _open_file(self, sftp: SFTPClient) -> SFTPClientFile:
         if self._file is None:

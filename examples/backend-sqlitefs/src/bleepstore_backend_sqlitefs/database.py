@@ -85,7 +85,8 @@ class Database:
         except RuntimeError as error:
             raise Unavailable(f"{what}: the backend is stopped") from error
         future.add_done_callback(lambda done: done.cancelled() or done.exception())
-        return await asyncio.shield(future)
+        await asyncio.wait((future,))  # a cancelled wait does not cancel the call
+        return future.result()
 
     def _check_file(self) -> None:
         """SQLite continues to use a file that was deleted or replaced, and later writes would be lost."""

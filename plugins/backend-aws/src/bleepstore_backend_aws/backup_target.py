@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 from bleepstore.storage import BackendFailed, StorageFault, Target, TokenMismatch, Unsupported
 from bleepstore.storage.cloud_backend import CloudBackend
 from bleepstore.storage.native import BatchReads, FolderTarget, NativeStaged
+from bleepstore.turns import shielded
 from botocore.exceptions import ClientError, SSLError
 
 from bleepstore_backend_aws.backend import AwsBackend
@@ -147,7 +148,7 @@ class AwsBackupTarget(AwsBackend, BatchReads, FolderTarget):
                 self._test = self.calls.run(self.place, self._test_precondition)
                 # If all writes that wait are cancelled, asyncio would log its error as never retrieved.
                 self._test.add_done_callback(lambda test: test.cancelled() or test.exception())
-            await asyncio.shield(self._test)
+            await shielded(self._test)
 
     async def write_batch(self, folder: str, contents: Mapping[str, bytes]) -> Collection[str]:
         """Create small files with parallel requests."""

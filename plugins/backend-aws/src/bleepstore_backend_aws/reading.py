@@ -24,6 +24,7 @@ from bleepstore.storage import (
     Unsupported,
 )
 from bleepstore.storage.native import is_rewritten
+from bleepstore.turns import shielded
 
 from bleepstore_backend_aws.bucket import AwsBucket
 from bleepstore_backend_aws.client import MIB, expecting, token_of
@@ -63,7 +64,7 @@ class AwsReader(BlobReader):
         """Check the token and read the first piece. If the caller is cancelled, the reader closes itself."""
         opening = self._calls.run(self._blob.name, self._open)
         try:
-            await asyncio.shield(opening)
+            await shielded(opening)
         except asyncio.CancelledError:
             opening.add_done_callback(self._release_unwanted)
             raise
@@ -169,7 +170,7 @@ class AwsReader(BlobReader):
             if running is None:
                 return
             # If the reader is cancelled, the running read continues, and ``close`` waits for it.
-            piece = await asyncio.shield(running)
+            piece = await shielded(running)
 
     async def close(self) -> None:
         """Wait for a running read, then close the connection. Idempotent."""

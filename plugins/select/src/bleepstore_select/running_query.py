@@ -19,7 +19,7 @@ from bleepstore.interprocess.system import start_module
 from bleepstore.objects.store import CHANGED
 from bleepstore.shares import ACCOUNT, Slots
 from bleepstore.storage.processor_count import processors
-from bleepstore.turns import cancel_all
+from bleepstore.turns import cancel_all, shielded
 from bleepstore.upkeep.known_damage import recording_damage
 
 from bleepstore_select import event_stream
@@ -100,7 +100,7 @@ class RunningQuery:
 
     async def aclose(self) -> None:
         self._stop.set()
-        await asyncio.shield(self._task)
+        await shielded(self._task)
 
     async def _next(self) -> bytes | None:
         """The next messages for the client; ``None`` after the last one."""

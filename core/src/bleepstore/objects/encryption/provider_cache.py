@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from time import monotonic
 from typing import Any, Generic, TypeVar
 
-from bleepstore.turns import cancel_all
+from bleepstore.turns import cancel_all, shielded
 
 T = TypeVar("T")
 
@@ -43,7 +43,7 @@ class ProviderCache(Generic[T]):
         if call is None:
             call = self._calls[name] = asyncio.create_task(ask())
             call.add_done_callback(finish)
-        return await asyncio.shield(call)
+        return await shielded(call)
 
     async def close(self) -> None:
         """Cancel the running calls."""

@@ -11,6 +11,7 @@ from bleepstore.storage import StorageFault, StoreMismatch, Unavailable, Unsuppo
 from bleepstore.storage.cloud_backend import CloudBackend
 from bleepstore.storage.native import NativeBackend
 from bleepstore.storage.watched import WatchedBackend
+from bleepstore.turns import shielded
 
 MARKER_INTERVAL = 60.0
 """Seconds for which writes rely on the last read of the marker."""
@@ -46,7 +47,7 @@ class MarkerWatch:
         # Concurrent writes share one read, and none of them may cancel it.
         if self._read is None or self._read.done():
             self._read = asyncio.create_task(self._read_marker(), name="marker")
-        await asyncio.shield(self._read)
+        await shielded(self._read)
 
     def _is_known_lost(self) -> bool:
         """Whether another reader of the marker, such as a health check, has found it changed."""

@@ -91,6 +91,7 @@ from bleepstore.storage import (
     UploadConflict,
 )
 from bleepstore.storage.native import NativeStaged
+from bleepstore.turns import shielded
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -192,7 +193,7 @@ class Gateway:
         task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._finished)
-        return await asyncio.shield(task)
+        return await shielded(task)
 
     def _finished(self, task: asyncio.Task[Any]) -> None:
         self._tasks.discard(task)

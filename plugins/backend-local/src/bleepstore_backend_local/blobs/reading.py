@@ -25,6 +25,7 @@ from typing import Self
 from bleepstore.storage import Blob, BlobMissing, BlobReader, Damaged
 from bleepstore.storage.disk_files import file_calls
 from bleepstore.storage.piece_memory import PieceMemory
+from bleepstore.turns import shielded
 
 from bleepstore_backend_local.blobs.faults import faults
 from bleepstore_backend_local.blobs.format import BLOCK, check_blocks, read_trailer, trailer_size
@@ -217,7 +218,7 @@ class LocalReader(BlobReader):
                 self._running = running
 
             # If the caller is cancelled, the read continues, and ``close`` waits for it.
-            self._piece = await asyncio.shield(running)
+            self._piece = await shielded(running)
 
     def _take_piece(self) -> bytes:
         # The generator keeps no reference. So the memory of a piece that was decrypted is free for the next
@@ -267,7 +268,7 @@ class LocalReader(BlobReader):
 async def released_if_cancelled(opening: asyncio.Future[LocalReader]) -> LocalReader:
     """Wait for a reader that a thread opens. If the caller is cancelled, the reader is released later."""
     try:
-        return await asyncio.shield(opening)
+        return await shielded(opening)
     except asyncio.CancelledError:
         opening.add_done_callback(_release_unwanted)
         raise

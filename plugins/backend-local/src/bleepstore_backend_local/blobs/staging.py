@@ -35,6 +35,7 @@ from typing import Any
 
 from bleepstore.storage import Blob, Buffer, StagedBlob, Unavailable
 from bleepstore.storage.disk_files import file_calls, sync_file, sync_folder, write_all
+from bleepstore.turns import shielded
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.blob_paths import temporary_path
@@ -115,7 +116,7 @@ class LocalStaged(StagedBlob):
     async def _finish(self) -> None:
         """Wait for the running operation. If it failed, this and each later call raises its error."""
         if self._running is not None:
-            await asyncio.shield(self._running)
+            await shielded(self._running)
             self._running = None
 
     def _write(self, data: bytes) -> None:
@@ -230,7 +231,7 @@ class LocalStaged(StagedBlob):
         """Remove the file and the journal entry, even if the caller is cancelled."""
         if self._ending is None:
             self._ending = asyncio.create_task(self._discard(), name=f"discard {self.name}")
-        await asyncio.shield(self._ending)
+        await shielded(self._ending)
 
     async def _discard(self) -> None:
         if self._running is not None:

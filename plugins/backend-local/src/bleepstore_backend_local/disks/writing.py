@@ -13,6 +13,7 @@ from collections.abc import Callable
 from functools import cache
 
 from bleepstore.storage import BackendFailed, Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Unavailable
+from bleepstore.turns import shielded
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.disks.disk_file import DiskFile, DiskRefused, SpaceKept
@@ -85,7 +86,7 @@ class MovableBlob(StagedBlob):
         await self._file.settle()
 
     async def discard(self) -> None:
-        await asyncio.shield(asyncio.gather(*(file.discard() for file in self._files)))
+        await shielded(asyncio.gather(*(file.discard() for file in self._files)))
 
     async def _move(self, fault: StorageFault) -> None:
         """Replace the refused file by one with the same content. Raises StorageFault."""

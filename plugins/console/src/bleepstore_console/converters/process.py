@@ -9,6 +9,7 @@ import subprocess
 from collections.abc import AsyncIterable
 
 from bleepstore.interprocess.system import start_module
+from bleepstore.turns import shielded
 
 from bleepstore_console.converters.child import REPLY, REQUEST
 
@@ -64,7 +65,7 @@ class ConverterProcess:
         self._socket.close()
         if self._process.stderr:
             self._process.stderr.close()
-        await asyncio.shield(asyncio.get_running_loop().run_in_executor(None, self._process.wait))
+        await shielded(asyncio.get_running_loop().run_in_executor(None, self._process.wait))
 
     async def _reply(self) -> bytes | None:
         is_converted, size = REPLY.unpack(await self._receive(REPLY.size))

@@ -36,6 +36,7 @@ from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.version_copy import COLUMNS, CREATE
 from bleepstore.metadata.version_ids import place_id
 from bleepstore.storage.disk_files import lock_folder
+from bleepstore.turns import shielded
 
 from bleepstore_features.inventory.configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore_features.inventory.files import DataFile, ReportSpec, columns_of
@@ -187,7 +188,7 @@ async def _run(spec: bytes) -> tuple[int, bytes, bytes]:
     )
     running = asyncio.ensure_future(asyncio.to_thread(process.communicate, spec))
     try:
-        output, errors = await asyncio.shield(running)
+        output, errors = await shielded(running)
     except asyncio.CancelledError:
         process.kill()
         await asyncio.wait((running,))

@@ -15,7 +15,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataUnavailable
 from bleepstore.metadata.replication import WORKING
 from bleepstore.metrics import MetricFamily
-from bleepstore.turns import in_turns
+from bleepstore.turns import in_turns, shielded
 
 from bleepstore_features.replication import Cleanup
 from bleepstore_features.replication.status import DISABLED, RuleStatus, rule_statuses
@@ -63,7 +63,7 @@ class ReplicationCounts:
             if self._counting is None or self._counting.done():
                 self._counting = asyncio.create_task(self._count(), name="count replication queues")
             with contextlib.suppress(TimeoutError, MetadataBusy, MetadataUnavailable):
-                await asyncio.wait_for(asyncio.shield(self._counting), MAX_WAIT)
+                await asyncio.wait_for(shielded(self._counting), MAX_WAIT)
         return self._statuses if self._clock() < self._counted_at + MAX_KEEP else ()
 
     def close(self) -> None:

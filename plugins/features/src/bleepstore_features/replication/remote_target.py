@@ -21,6 +21,7 @@ from bleepstore.client.http_transport import MAX_IDLE_TIME
 from bleepstore.exchange import Services
 from bleepstore.metadata.replication import DOWN, REFUSING, WORKING
 from bleepstore.secret import Secret
+from bleepstore.turns import shielded
 
 from bleepstore_features.replication.failures import KEY_ERRORS, NO_CREDENTIALS, is_temporary, unusable
 from bleepstore_features.replication.sender_pacing import Pacing
@@ -64,7 +65,7 @@ class TargetKeys:
             self._lookup.add_done_callback(self._looked_up)
         try:
             async with asyncio.timeout(CHAIN_TIMEOUT):
-                return await asyncio.shield(self._lookup)
+                return await shielded(self._lookup)
         except TimeoutError:
             raise self._missing("the lookup timed out") from None
 

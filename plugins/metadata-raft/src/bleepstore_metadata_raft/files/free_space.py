@@ -26,6 +26,7 @@ from time import monotonic
 
 from bleepstore.sqlite.disk_reserve import full_below, nearly_full_below
 from bleepstore.storage import StorageBackend, StorageFault
+from bleepstore.turns import shielded
 
 MAX_AGE = 0.5
 """Seconds after which the free space is measured again."""
@@ -193,7 +194,7 @@ class FreeSpace:
             self._measuring = asyncio.create_task(self._measure(), name="measure the room for files")
         is_tight = wanted + self._claimed >= self._measured // 2
         if has_written_much or is_tight:
-            await asyncio.shield(self._measuring)  # other writes wait for the same task
+            await shielded(self._measuring)  # other writes wait for the same task
 
     async def _measure(self) -> None:
         # The measurement may miss bytes that are written while it runs, so these stay in ``_written``.

@@ -30,6 +30,7 @@ import contextlib
 from collections.abc import Iterable
 
 from bleepstore.storage import Blob, Buffer, OutOfSpace, StagedBlob, StorageFault, Target, Unavailable
+from bleepstore.turns import shielded
 
 from bleepstore_metadata_raft.files.copies import Copies, Copy
 from bleepstore_metadata_raft.files.free_space import Claim
@@ -475,7 +476,7 @@ class SpreadBlob(StagedBlob):
         """Delete all copies. This is completed even if the caller is cancelled."""
         if self._discarding is None:
             self._discarding = asyncio.create_task(self._discard(), name=f"discard {self.name}")
-        await asyncio.shield(self._discarding)
+        await shielded(self._discarding)
 
     async def _discard(self) -> None:
         # Stop the transfers first, so that none creates a copy after its deletion.

@@ -19,6 +19,7 @@ from dataclasses import dataclass, field
 
 from bleepstore.secret import Secret
 from bleepstore.shares import Slots
+from bleepstore.turns import shielded
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM, ChaCha20Poly1305
 from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
@@ -106,7 +107,7 @@ class KeyDerivation:
         self._tasks[task] = user
         task.add_done_callback(self._tasks.pop)
         # The thread continues if the request is cancelled, so its turn must not end.
-        return await asyncio.shield(task)
+        return await shielded(task)
 
     async def _in_turn(self, secret: Secret, salt: bytes, algorithm: int, user: str) -> BodyKey:
         await self._turn.acquire(user)

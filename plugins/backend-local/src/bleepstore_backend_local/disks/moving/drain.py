@@ -17,6 +17,7 @@ from bleepstore.pacer import Pacer
 from bleepstore.storage import BackendFailed, StorageFault
 from bleepstore.storage.disk_files import sync_folder
 from bleepstore.terminal import counted
+from bleepstore.turns import shielded
 
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
 from bleepstore_backend_local.blobs.root_files import DISK_LIST
@@ -335,7 +336,7 @@ class Drain:
 
     async def _wait_until_saved(self) -> None:
         if self._saving is not None:
-            await asyncio.shield(self._saving)
+            await shielded(self._saving)
 
 
 def _most_files_of_batch() -> int:

@@ -33,6 +33,7 @@ from typing import Any
 
 from bleepstore.pacer import Pacer
 from bleepstore.storage import Aside, StorageFault
+from bleepstore.turns import shielded
 
 from bleepstore_backend_local.blobs import inventory
 from bleepstore_backend_local.blobs.blob_folder import BlobFolder
@@ -161,11 +162,11 @@ class FileMove:
         # Both threads run to their end even if the move is cancelled. Otherwise names could stay listed.
         entering = asyncio.create_task(first.change(enter))
         try:
-            await asyncio.shield(entering)
+            await shielded(entering)
             yield
         finally:
             await asyncio.wait((entering,))
-            await asyncio.shield(first.change(entries.close))
+            await shielded(first.change(entries.close))
 
     async def _move(self, earlier: Sequence[Copy]) -> None:
         sources = self._sources.files
@@ -193,7 +194,7 @@ class FileMove:
         # journal, nothing would reveal the copy of a blob that was deleted during the move.
         ending = asyncio.create_task(self._publish(copies), name=f"publish {sources[0].name}")
         try:
-            await asyncio.shield(ending)
+            await shielded(ending)
         finally:
             await asyncio.gather(ending, return_exceptions=True)
 

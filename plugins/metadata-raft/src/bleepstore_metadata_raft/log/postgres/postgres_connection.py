@@ -14,7 +14,7 @@ from typing import Any
 
 import asyncpg
 from asyncpg.connect_utils import _parse_connect_dsn_and_args
-from bleepstore.turns import is_set_within
+from bleepstore.turns import is_set_within, shielded
 
 from bleepstore_metadata_raft.log.log_contract import LogUnavailable
 from bleepstore_metadata_raft.log.postgres.postgres_sessions import (
@@ -116,7 +116,7 @@ class PostgresConnection:
         if sessions is None:
             raise LogUnavailable(self.outage)
         try:
-            return await asyncio.shield(started(sessions.fetch(query, *arguments)))
+            return await shielded(started(sessions.fetch(query, *arguments)))
         except FAULTS as error:
             if isinstance(error, NotPrimary | asyncpg.ReadOnlySQLTransactionError):
                 sessions.close()

@@ -28,7 +28,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
 import asyncpg
-from bleepstore.turns import is_set_within
+from bleepstore.turns import is_set_within, shielded
 
 from bleepstore_metadata_raft.log.log_contract import (
     FULL,
@@ -179,7 +179,7 @@ class PostgresLog(Log):
         """Wait for a transaction that begins after this call. Raises LogUnavailable."""
         if self._next is None:
             self._next = started(self._append())
-        await asyncio.shield(self._next)
+        await shielded(self._next)
 
     @property
     def fault(self) -> str:
