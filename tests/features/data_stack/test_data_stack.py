@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.repository import ROOT
+from tests.support.repository import OLDEST_PYTHON, ROOT
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(900)]
 
 HERE = Path(__file__).parent
 CLIENTS = ROOT / ".tools" / "clients"
 VERSIONS = {"newest": "data-stack", "older": "data-stack-old"}
-PYTHONS = {"newest": sys.executable, "older": ROOT / ".tools/pythons/3.11/venv/bin/python"}
+PYTHONS = {"newest": sys.executable, "older": OLDEST_PYTHON}
 
 # The addresses are reserved for documentation.
 PROFILES = """

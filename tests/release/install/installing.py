@@ -15,7 +15,7 @@ from email.message import Message
 from pathlib import Path
 from urllib.request import Request, urlopen
 
-from tests.support.repository import ROOT
+from tests.support.repository import OLDEST_PYTHON, ROOT
 from tests.support.shell import installer_variables
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -106,19 +106,12 @@ def make_environment(folder: Path, *requirements: str, by_pip: bool = False) -> 
 
 
 def install_lowest(folder: Path, *projects: str, tools: Sequence[str] = ()) -> Path:
-    """Make a venv on Python 3.11, if it is there, and return the folder of its programs.
+    """Make a venv on the oldest Python, and return the folder of its programs.
 
     What the projects of this repository name has the lowest version that they allow. Everything else has
     the version in ``constraints.txt`` or an older one. pip cannot do this.
     """
-    lowest = subprocess.run(
-        [UV, "python", "find", "--no-python-downloads", "3.11"],
-        cwd=ROOT,
-        env=environment(),
-        capture_output=True,
-        text=True,
-    )
-    run(UV, "venv", "--python", lowest.stdout.strip() or sys.executable, str(folder))
+    run(UV, "venv", "--python", str(OLDEST_PYTHON), str(folder))
     constraints = folder / "constraints.txt"
     versions = (ROOT / "constraints.txt").read_text()
     constraints.write_text(re.sub(r"^([\w.-]+)==", r"\1<=", versions, flags=re.MULTILINE))

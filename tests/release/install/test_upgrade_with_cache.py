@@ -8,6 +8,7 @@ import pytest
 
 from tests.release.install.installers import files_of, has_the_default_plugins, pull
 from tests.release.install.installing import DEFAULT_PLUGINS, run, uv_or_pip
+from tests.support.repository import OLDEST_PYTHON
 
 pytestmark = [pytest.mark.system, pytest.mark.timeout(1800), pytest.mark.full]
 
@@ -41,9 +42,9 @@ def unchanged_packages(programs: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("version", ["23.0.1", "24.0"])
-def test_pip_upgrades_all_plugins_although_it_has_cached_an_earlier_release(
-    version, programs, checkout, tmp_path
-):
+def test_pip_upgrades_all_plugins_although_it_has_cached_an_earlier_release(version, checkout, tmp_path):
+    programs = tmp_path / "environment/bin"
+    run(str(OLDEST_PYTHON), "-m", "venv", "--without-pip", str(programs.parent))  # pip 23.0 needs Python 3.11
     clone = tmp_path / "bleepstore-main"  # pip also caches a wheel of this folder
     cache = tmp_path / "cache"
     pip = old_pip(version, programs.parent)

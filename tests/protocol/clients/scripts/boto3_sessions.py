@@ -1,6 +1,7 @@
 """boto3 with temporary credentials: the calls of STS, and a profile with ``role_arn``."""
 
 import io
+from datetime import UTC, datetime, timedelta
 
 import boto3
 from botocore.config import Config
@@ -63,8 +64,9 @@ with doing("session presigns URLs and forms"):
         with refused("403"):
             fetch(s3.generate_presigned_url("get_object", {"Bucket": BUCKET, "Key": "anywhere"}))
 with doing("profile with a role refreshes"):
-    # botocore refreshes if less than 15 minutes remain, so one upload uses several sessions.
+    # With this clock each session is about to expire, so one upload uses several. botocore has no option.
     session = boto3.Session(profile_name="job")
+    session.get_credentials()._time_fetcher = lambda: datetime.now(UTC) + timedelta(minutes=14.5)
     tokens = []
     s3 = session.client("s3")
     s3.meta.events.register(
