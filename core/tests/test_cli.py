@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
@@ -459,11 +460,11 @@ def test_options_override_variables_and_these_override_the_file(launch, tmp_path
     server = launch("data", "--workers", "1", *buckets, environ=environ).ready()
     assert server.end() == 0
     server = launch(str(server.folder / "data"), *buckets).ready()  # the buckets exist
-    for bucket in ("from-file", "from-option", "another"):
-        with pytest.raises(OSError, match="403"):
+    for bucket, status in {"from-file": 403, "from-option": 403, "another": 403, "never-made": 404}.items():
+        with pytest.raises(HTTPError) as caught:
             urlopen(f"http://127.0.0.1:{server.port}/{bucket}", timeout=60)
-    with pytest.raises(OSError, match="404"):
-        urlopen(f"http://127.0.0.1:{server.port}/never-made", timeout=60)
+        with caught.value as reply:
+            assert reply.status == status
     assert server.end() == 0
 
 
