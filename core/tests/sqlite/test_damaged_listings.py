@@ -186,3 +186,16 @@ async def test_listing_of_another_prefix_works_despite_a_damaged_key(database, o
         page = await engine.list_objects(BUCKET, prefix="key-03/", delimiter="", after="", limit=10)
 
     assert len(page.entries) == 3
+
+
+@pytest.mark.parametrize("table", ["current", "history"])
+async def test_listing_of_versions_without_a_history_notices_a_lost_folder(database, opened, table):
+    database.execute("DELETE FROM history")
+    database.execute("DELETE FROM current WHERE instr(key, '/') = 0")
+    columns, values = ("key, seq", "?, 1") if table == "history" else ("key", "?")
+    database.execute(
+        f"INSERT INTO {table}_seals (bucket_id, {columns}) VALUES (?, {values})", (BUCKET, b"key-05-lost/1")
+    )
+
+    with opened(database.serialize()) as engine, pytest.raises(MetadataDamaged):
+        await engine.list_versions(BUCKET, prefix="", delimiter="/", after=("", ""), limit=1000)

@@ -53,55 +53,55 @@ FROM (SELECT key, size, token, seq FROM current WHERE bucket_id = ? AND key BETW
     ORDER BY key LIMIT ?)"""
 # The common prefix of ``key``. ?4 is the length of the listing's prefix, and ?5 is the delimiter. If the key
 # has no delimiter, ``nullif`` makes the length NULL, and with it the result.
-_PREFIX = "substr(key, 1, nullif(instr(substr(key, ?4 + 1), ?5), 0) + (?4 + length(?5) - 1))"
+PREFIX = "substr(key, 1, nullif(instr(substr(key, ?4 + 1), ?5), 0) + (?4 + length(?5) - 1))"
 
 
-def _step(value: str, seek: str, second_seek: str, start: str) -> str:
-    """The SQL for a value that is computed from the first ``key`` from ``start`` on.
+def checked_seek(rows: str, second_seek: str, value: str = PREFIX) -> str:
+    """The SQL for a value of the first ``key`` of some rows.
 
-    ``seek``: a query for the first ``key`` from ``{0}`` on. ``second_seek``: the same in the checksums.
+    ``rows``: the query from its FROM on. ``second_seek``: a query for the same key in the checksums.
     """
     # The type of the value tells the result of the comparison, because another column would be much slower.
     # It is TEXT, and not BLOB, if the keys differ.
-    if second_seek:
-        value = f"iif(key = ({second_seek.format(start)}), {value}, CAST({value} AS TEXT))"
-    return f"(SELECT {value} FROM ({seek.format(start)}))"
+    return f"(SELECT iif(key = ({second_seek}), {value}, CAST({value} AS TEXT)) {rows})"
 
 
-def rolled_query(seek: str, second_seek: str = "") -> str:
-    """The query of :func:`roll_up`, with the arguments of :func:`_step`."""
+def rolled_query(seek: str) -> str:
+    """The query of :func:`roll_up`. ``seek``: the SQL for the ``PREFIX`` of the first key from ``{0}`` on."""
     # Each row is the common prefix of the first key after all keys of the previous row. NULL ends the rows.
     # The caller's next query begins at the same place, and checks what follows.
     # Without `+ 0`, recent versions of SQLite compile the statement again for each new limit.
-    first = _step(_PREFIX, seek, second_seek, "?2")
-    following = _step(_PREFIX, seek, second_seek, "CAST(r.prefix || x'ff' AS BLOB)")
+    # Each text is lower than the empty blob, and this test is faster than `typeof`.
+    first = seek.format("?2")
+    following = seek.format("CAST(r.prefix || x'ff' AS BLOB)")
     return f"""
     WITH RECURSIVE rolled (prefix) AS (
         SELECT {first} UNION ALL SELECT {following} FROM rolled r WHERE r.prefix IS NOT NULL LIMIT ?6 + 0)
-    SELECT json_group_array(CAST(prefix AS TEXT)), total(typeof(prefix) = 'text') = 0
+    SELECT json_group_array(CAST(prefix AS TEXT)), count(*) FILTER (WHERE prefix < x'') = 0
     FROM rolled WHERE prefix IS NOT NULL"""
 
 
-_SEEK = "SELECT key FROM current WHERE bucket_id = ?1 AND key >= {0} AND key < ?3 ORDER BY key LIMIT 1"
-_SECOND_SEEK = "SELECT key FROM current_seals WHERE bucket_id = ?1 AND key >= {0} ORDER BY key LIMIT 1"
-_ROLLED = rolled_query(_SEEK, _SECOND_SEEK)
+_FIRST_ROW = "FROM current WHERE bucket_id = ?1 AND key >= {0} AND key < ?3 ORDER BY key LIMIT 1"
+_FIRST_CHECKSUM = "SELECT key FROM current_seals WHERE bucket_id = ?1 AND key >= {0} ORDER BY key LIMIT 1"
+PREFIX_SEEK = checked_seek(_FIRST_ROW, _FIRST_CHECKSUM)
+_ROLLED = rolled_query(PREFIX_SEEK)
 # Objects and common prefixes, with one seek each. A row of `walked` is the position of the next seek: a
 # common prefix and the byte 0xFF, or a key and the byte 0. In the result, a common prefix is a string, and an
 # object is an array. The join is a further search, which a damaged key can mislead too.
-_BEYOND = f"CAST(coalesce({_PREFIX} || x'ff', key || x'00') AS BLOB)"
+_BEYOND = f"CAST(coalesce({PREFIX} || x'ff', key || x'00') AS BLOB)"
+_STEP = checked_seek(_FIRST_ROW, _FIRST_CHECKSUM, _BEYOND)
 _NAME = "substr(beyond, 1, length(beyond) - 1)"
 _MIXED = f"""
 WITH RECURSIVE walked (step) AS (
-    SELECT {_step(_BEYOND, _SEEK, _SECOND_SEEK, "?2")}
+    SELECT {_STEP.format("?2")}
     UNION ALL
-    SELECT {_step(_BEYOND, _SEEK, _SECOND_SEEK, "CAST(step AS BLOB)")} FROM walked WHERE step IS NOT NULL
-    LIMIT ?6 + 0)
+    SELECT {_STEP.format("CAST(step AS BLOB)")} FROM walked WHERE step IS NOT NULL LIMIT ?6 + 0)
 SELECT
     max(beyond),
     json_group_array(CASE
         WHEN key IS NULL THEN CAST({_NAME} AS TEXT)
         ELSE json_array(CAST(key AS TEXT), size, etag, modified, owner, version, {_ATTRIBUTES}) END),
-    total(typeof(step) = 'text' OR key IS NULL AND substr(step, -1) = x'00') = 0
+    count(*) FILTER (WHERE step < x'' OR key IS NULL AND substr(step, -1) = x'00') = 0
 FROM (SELECT step, CAST(step AS BLOB) AS beyond FROM walked WHERE step IS NOT NULL)
 LEFT JOIN current ON bucket_id = ?1 AND key = CASE substr(beyond, -1) WHEN x'00' THEN {_NAME} END"""
 _TABLES = ("current",)

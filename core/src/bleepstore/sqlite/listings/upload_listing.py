@@ -15,6 +15,7 @@ from bleepstore.metadata import Listing, UploadRecord
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
 from bleepstore.sqlite.listings.key_checks import one_state
 from bleepstore.sqlite.listings.key_listing import (
+    PREFIX,
     common_prefix,
     roll_up,
     rolled_query,
@@ -31,8 +32,8 @@ _UPLOADS = (
     "AND (key, created, id) > (?, ?, ?) AND key < ? ORDER BY key, created, id"
 )
 _ROLLED = rolled_query(
-    "SELECT key FROM uploads WHERE bucket_id = ?1 AND completed IS NULL AND key >= {0} AND key < ?3 "
-    "ORDER BY key LIMIT 1"
+    f"(SELECT {PREFIX} FROM uploads "
+    "WHERE bucket_id = ?1 AND completed IS NULL AND key >= {0} AND key < ?3 ORDER BY key LIMIT 1)"
 )
 _ENTRIES = """SELECT * FROM (
     SELECT bucket_id, key, created, id FROM uploads INDEXED BY uploads_by_key

@@ -14,6 +14,8 @@ from bleepstore.metadata import Listing, VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION, version_seq
 from bleepstore.sqlite.listings.key_checks import KEYS, checked_row
 from bleepstore.sqlite.listings.key_listing import (
+    PREFIX_SEEK,
+    checked_seek,
     common_prefix,
     roll_up,
     rolled_query,
@@ -54,7 +56,10 @@ _BLOCK = f"""
 _FROM = "WHERE bucket_id = ?1 AND key >= {0} AND key < ?3"
 _SEEK = f"SELECT key FROM current {_FROM} UNION ALL SELECT key FROM history {_FROM} ORDER BY key LIMIT 1"
 _SECOND_SEEK = _SEEK.replace("current", "current_seals").replace("history", "history_seals")
-_ROLLED = rolled_query(_SEEK, _SECOND_SEEK)
+# SQLite tests this once for each statement. Without a history, half of the seeks are needless.
+_HAS_HISTORY = f"EXISTS (SELECT 1 FROM history {_FROM} UNION ALL SELECT 1 FROM history_seals {_FROM})"
+_IN_BOTH_TABLES = checked_seek(f"FROM ({_SEEK})", _SECOND_SEEK)
+_ROLLED = rolled_query(f"iif({_HAS_HISTORY.format('?2')}, {_IN_BOTH_TABLES}, {PREFIX_SEEK})")
 _SEQ = " UNION ALL ".join(
     f"SELECT seq FROM {table} WHERE bucket_id = ?1 AND key = ?2 AND version IS ?3" for table in _TABLES
 )
