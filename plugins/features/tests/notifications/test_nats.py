@@ -269,3 +269,10 @@ async def test_message_without_stream_and_subscriber_fails_until_one_exists(serv
 async def test_forbidden_subject_fails_for_a_user_who_may_only_publish(stream, short_look):
     with pytest.raises(ConnectionError, match='permissions violation for publish to "other"'):
         await deliver(settings_of("publisher", stream, subject="other"))
+
+
+@pytest.mark.anyio
+async def test_refusal_that_arrives_after_the_lookup_has_timed_out_is_reported(stream, monkeypatch):
+    monkeypatch.setattr(nats_module, "LOOKUP_TIMEOUT", 0)
+    with pytest.raises(ConnectionError, match='permissions violation for publish to "other"'):
+        await deliver(settings_of("publisher", stream, subject="other"))

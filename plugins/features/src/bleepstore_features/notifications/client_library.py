@@ -29,12 +29,14 @@ async def answer_within(limit: Duration, closed: Callable[[], bool] = lambda: Fa
     before = task.cancelling()
     timer: asyncio.TimerHandle
 
-    def poll() -> None:
+    def poll(was_cancelled: bool = False) -> None:
         nonlocal timer
-        if (closed() or task.cancelling() > before) and not timeout.expired():
+        # A timeout inside of the library cancels the task too, but only for a moment.
+        is_cancelled = task.cancelling() > before
+        if (closed() or (is_cancelled and was_cancelled)) and not timeout.expired():
             timeout.reschedule(0)
         else:
-            timer = loop.call_later(POLL_INTERVAL, poll)
+            timer = loop.call_later(POLL_INTERVAL, poll, is_cancelled)
 
     timer = loop.call_later(POLL_INTERVAL, poll)
     error: BaseException | None = None

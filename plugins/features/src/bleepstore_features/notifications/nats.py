@@ -120,9 +120,7 @@ class NatsTarget(NotificationTarget):
         """Publish, and wait until the server has processed the message."""
         client = connection.client
         await client.publish(self._settings.subject, body, reply=reply, headers=headers)
-        # The library can send the ping of the first flush before the message.
-        await client.flush(LIBRARY_TIMEOUT)
-        await client.flush(LIBRARY_TIMEOUT)
+        await _wait_for_server(client)
         if connection.errors:
             raise connection.errors[-1]
         if not client.is_connected:  # the library may flush into a closed connection
@@ -166,7 +164,7 @@ class NatsTarget(NotificationTarget):
                 raise ConnectionError(NO_RECEIVER.format(subject)) from None
             answer = None
         except NoAnswer:
-            await client.flush(LIBRARY_TIMEOUT)
+            await _wait_for_server(client)
             answer = None
         if answer is not None:
             self._acknowledged = True
@@ -246,6 +244,7 @@ class NatsTarget(NotificationTarget):
                 return False
             raise ConnectionError(f"JetStream: {error.description}") from None
         except NoAnswer:
+            await _wait_for_server(connection.client)
             if not connection.errors or _lacks_inbox(connection):
                 raise
             connection.errors.clear()
@@ -271,6 +270,13 @@ class NatsTarget(NotificationTarget):
                 raise
             text = certificate_fault(error) or str(error).removeprefix("nats: ")
             raise ConnectionError(text or type(error).__name__) from None
+
+
+async def _wait_for_server(client: Client) -> None:
+    """Wait until the server has processed all earlier messages, and has reported those that it refuses."""
+    # The library can send the ping of the first flush before the message.
+    await client.flush(LIBRARY_TIMEOUT)
+    await client.flush(LIBRARY_TIMEOUT)
 
 
 def _lacks_inbox(connection: _Connection) -> bool:
