@@ -83,6 +83,29 @@ def test_refusal_names_both_steps_to_an_empty_store(server):
     assert "choose another backup.to" in refusal
 
 
+def test_refusal_names_no_restore_from_a_target_without_backups(server, store, tmp_path):
+    (server.directory / "data.key").write_text(KEY)
+    unused = (tmp_path / "unused").as_uri()
+    server.settings = {"backup": section_of(store, "1h") | {"to": unused}}
+
+    command = printed(refusal_of(server), "restore")
+
+    assert unused not in command
+    run(*(store.url if word == "OTHER_BACKUP" else word for word in command))
+    assert store.objects(server.data) == FILES
+
+
+def test_import_names_no_restore_from_an_empty_target_in_the_environment(server, store, tmp_path):
+    (server.directory / "data.key").write_text(KEY)
+    write(tmp_path / "files/inbox/a")
+    unused = (tmp_path / "unused").as_uri()
+    environ = {"BLEEPSTORE_BACKUP_TO": unused, "BLEEPSTORE_BACKUP_KEY_FILE": str(store.key)}
+
+    refusal = run("import", server.data, tmp_path / "files", environ=environ, status=2)
+
+    assert unused not in printed(refusal, "restore")
+
+
 def test_minio_command_line_is_refused_and_the_printed_restore_works(server, store):
     server.arguments = ["server", str(server.data), "--address", "127.0.0.1:0"]
     server.environ = {

@@ -101,10 +101,13 @@ def _refusal(
         evidence.append(f"{url} holds the backups of another store")
         steps.append("choose another backup.to")
 
-    source = backup or url  # a target that is down may still have the backups
-    restore = f"`bleepstore restore DIR {shlex.quote(source or 'BACKUP')}`"
-    if not source:
-        restore += ", where BACKUP is the folder or URL of its backup"
+    # PrintedCommands would replace the word BACKUP with backup.to, which has no backup in this case.
+    source = backup or ("OTHER_BACKUP" if url else "BACKUP")
+    restore = f"`bleepstore restore DIR {shlex.quote(source)}`"
+    if backup is None:
+        restore += f", where {source} is the folder or URL of its backup"
+    if backup is None and url:
+        restore += f" ({url} has no backups or cannot be reached)"
     sharing = "" if marker is None else " If it still serves the folder, add --read-only."
     return (
         f"{directory}: refusing to create an empty store, because {' and '.join(evidence)}. If that store is "
