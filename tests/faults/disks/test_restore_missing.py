@@ -28,6 +28,23 @@ async def delete_and_copy(*arguments):
     await copy(*arguments)
 copy_to_disks.copy_blob = delete_and_copy
 """
+OVERWRITE_BEFORE_COPY = """
+import asyncio, pathlib
+from bleepstore_backup.restores import copy_to_disks
+from tests.support.waiting import wait_for
+from tests.support.wire.s3_client import S3Client
+copy = copy_to_disks.copy_blob
+def files():
+    return set(pathlib.Path({folder!r}).glob("**/blobs/*/*"))
+async def overwrite_and_copy(*arguments):
+    before = files()
+    with S3Client({port}) as client:
+        for _ in range(3):
+            assert client.ask("PUT", "/photos/later", bytes(100_000)).status == 200
+    await asyncio.to_thread(wait_for, lambda: len(files() - before) == 1)
+    await copy(*arguments)
+copy_to_disks.copy_blob = overwrite_and_copy
+"""
 BAD_SECTOR = """
 import errno, os
 pread = os.pread
@@ -173,6 +190,18 @@ def test_file_of_an_object_that_is_deleted_during_the_restore_does_not_stay(tmp_
         prelude = DELETE_BEFORE_COPY.format(port=store.server.port)
         assert "1 file restored" in store.run("restore", store.backup, "--missing", prelude=prelude)
         wait_for(lambda: name not in store.files())
+    finally:
+        store.server.kill()
+
+
+@pytest.mark.ci
+def test_server_removes_the_garbage_of_later_writes_during_the_restore(tmp_path):
+    store = DiskStore(tmp_path, settings={"upkeep": {"interval": 1}})
+    try:
+        store.fill().run("backup", store.backup)
+        store.file("b", store.disks["b"]).unlink()
+        prelude = OVERWRITE_BEFORE_COPY.format(port=store.server.port, folder=str(tmp_path))
+        assert "1 file restored" in store.run("restore", store.backup, "--missing", prelude=prelude)
     finally:
         store.server.kill()
 

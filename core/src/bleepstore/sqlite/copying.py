@@ -85,25 +85,27 @@ def leave_cluster(database: sqlite3.Connection, store_id: str | None = None) -> 
 def garbage_kept(database: Path) -> Iterator[Callable[[Path], None]]:
     """Make the server keep blobs that are deleted from now on, whether it is running or starts later.
 
-    It yields a function, which limits this to the blobs of a copy of the database. That reads all versions.
+    It yields a function, which limits this to the blobs of a copy of the database, or to those that the
+    database itself has at that moment. That reads all versions.
     """
     name = f"{BACKUP}{os.getpid()}-{secrets.token_hex(4)}"
     horizon = ReadHorizon(database.with_name(f"{database.name}-readers"), name)
     try:
         with horizon.reading():
-            yield partial(_list_blobs, horizon.list_path)
+            yield partial(_list_blobs, horizon.list_path, database)
     finally:
         horizon.close()
 
 
-def _list_blobs(path: Path, copy: Path) -> None:
+def _list_blobs(path: Path, database: Path, source: Path) -> None:
     query = " UNION ALL ".join(
         f"SELECT CAST(blob AS TEXT) FROM {table} WHERE blob IS NOT NULL AND NOT inline"
         for table in ("current", "history", "segments")
     )
-    # Without a list, all blobs are kept. The backup itself reports a damaged copy or a full disk.
+    mode = "mode=ro" if source == database else "immutable=1"  # a copy must not get a write-ahead log
+    # Without a list, all blobs are kept. The command itself reports a damaged database or a full disk.
     with (
         contextlib.suppress(OSError, sqlite3.Error),
-        contextlib.closing(sqlite3.connect(f"{file_uri(copy)}?immutable=1", uri=True)) as database,
+        contextlib.closing(sqlite3.connect(f"{file_uri(source)}?{mode}", uri=True)) as connection,
     ):
-        write_list(path, (blob for (blob,) in database.execute(query)))
+        write_list(path, (blob for (blob,) in connection.execute(query)))

@@ -1,13 +1,14 @@
 """``bleepstore restore --missing``: brings back the files that an existing store needs and lacks.
 
 The rows of the store say which files it needs. A blob never changes, so the file with its name is the right
-one, whatever happened to its objects and keys. The server removes no garbage while this runs. So if an object
-is deleted in that time, its file is removed afterwards as usual. ``missing_keys`` restores data keys,
-and ``missing_inline`` small objects.
+one, whatever happened to its objects and keys. While this runs, the server keeps the blobs that the store had
+at its start. So if an object is deleted in that time, its file is removed afterwards as usual.
+``missing_keys`` restores data keys, and ``missing_inline`` small objects.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import shlex
 from argparse import Namespace
@@ -176,8 +177,10 @@ async def restore_missing(options: Namespace, new: NewStore, backups: Backups) -
     labels = options.settings.sections["storage.local"].labels
     store = LocalBackend(objects, labels=labels, disk_timeout=disk_timeout(options.settings))
     async with contextlib.AsyncExitStack() as stack:
-        stack.enter_context(garbage_kept(database))
+        keep_only = stack.enter_context(garbage_kept(database))
         services: Services = await stack.enter_async_context(options.open_store(shared=True))
+        # A restore can take days, and the garbage of later writes could fill the disk in that time.
+        await asyncio.to_thread(keep_only, database)
         await store.attach(services.metadata.store_id)
         stack.push_async_callback(store.stop)
         await _check_disks(store)
