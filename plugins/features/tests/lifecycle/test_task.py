@@ -7,10 +7,11 @@ from dataclasses import replace
 import pytest
 from bleepstore import turns, xml
 from bleepstore.metadata import Attributes, ObjectProperties
-from bleepstore.metadata.commands import PutBucketDocument
+from bleepstore.metadata.commands import PutBucketDocument, PutObjectDocument
 from bleepstore.metadata.lifecycle_rules import DAY, LIFECYCLE, Rules
 from bleepstore.monitoring.clock_guard import ClockGuard, guard_clock
 from bleepstore.pacer import Pacer
+from bleepstore.s3.tags import tags_from_header
 from bleepstore.settings import Duration, LifecycleSettings, Settings
 from bleepstore.storage import Unavailable
 from bleepstore.storage.measures import Measure
@@ -21,6 +22,7 @@ from bleepstore.xml.shapes import (
     LifecycleExpiration,
     LifecycleRule,
     LifecycleRuleFilter,
+    Tag,
     Transition,
 )
 from bleepstore_features.lifecycle import task as walk
@@ -69,6 +71,30 @@ async def test_expired_objects_are_removed_and_others_kept(services, store, buck
     await rounds.round(services)
     assert await keys() == ["other"]
     assert caplog.messages[-1] == "lifecycle of bucket: expire 2; 2 versions checked"
+
+
+async def test_object_whose_tag_is_removed_during_the_walk_is_kept(
+    services, store, bucket, put_rules, keys, monkeypatch
+):
+    async def set_tags(key, tags):
+        await store.apply(PutObjectDocument, bucket=bucket.id, key=key, version=None, name="tags", body=tags)
+
+    async def remove_tag(*_):
+        await set_tags("untagged", None)
+
+    tagged = LifecycleRuleFilter(tag=Tag(key="expire", value="yes"))
+    expiration = LifecycleExpiration(days=3)
+    await put_rules(LifecycleRule(id="tagged", status="Enabled", filter=tagged, expiration=expiration))
+    for key in ("tagged", "untagged"):
+        await store.put(bucket, key)
+        await set_tags(key, tags_from_header("expire=yes"))
+    # A batch that is not full waits for the end of the walk, which follows this step.
+    monkeypatch.setattr(walk.Walk, "_walk_uploads", remove_tag)
+    store.now += 5 * DAY
+
+    await Lifecycle().round(services)
+
+    assert await keys() == ["untagged"]
 
 
 async def test_days_of_rules_are_as_long_as_the_setting_says(services, store, bucket, put_rules, keys):

@@ -16,7 +16,8 @@ buckets of an account are walked one after the other, and accounts take turns af
 A due version is kept if it:
 
 - has changed since it was listed. Each command contains the *seq*, the number of the record on which the
-  decision was based, and the metadata engine refuses a mismatch.
+  decision was based, and the metadata engine refuses a mismatch. Tags change without a new seq, so they are
+  read again just before the command.
 - is protected by object lock, which the engine also checks.
 - still has to be replicated.
 - has damaged metadata.
@@ -44,6 +45,7 @@ from bleepstore.metadata import (
     BucketRecord,
     MetadataDamaged,
     MetadataFull,
+    Reason,
     Refused,
     UploadRecord,
 )
@@ -259,11 +261,20 @@ class Walk:
 
     async def _act(self, due: Due, row: AgedVersion) -> Action:
         """Do the action that is due for a version, and return it."""
+        await self._check_tags(row)
         if due.action is Action.CHANGE_CLASS:
             await self._change_class(row, due.storage_class)
         else:
             await self._delete(row, due.action)
         return due.action
+
+    async def _check_tags(self, row: AgedVersion) -> None:
+        """Raise Refused if the tags have changed. An action can wait in its batch for the whole walk."""
+        if row.tags is None:
+            return  # its rule asks for no tag, so new tags change nothing
+        _, record = await self._services.metadata.object(self._bucket.name, row.key, _version_id(row))
+        if record is None or record.properties.tags != row.tags:
+            raise Refused(Reason.OBJECT_CHANGED)
 
     async def _change_class(self, row: AgedVersion, storage_class: str) -> None:
         command = PutObjectDocument(
