@@ -37,9 +37,8 @@ from bleepstore.monitoring.replaced_code import UPGRADED, is_replaced
 from bleepstore.objects.body import BodyStream
 from bleepstore.pacer import REQUEST_COST, Pacer
 from bleepstore.s3.console_redirect import is_opened_by_browser, redirect_to_console
-from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, error_reply, note_fault, s3_error
+from bleepstore.s3.error_replies import ACCOUNT_ID, CONTROL_PATH, FAULTS, error_reply, note_fault, s3_error
 from bleepstore.s3.reply_observers import call_observers, fast_call
-from bleepstore.storage import StorageFault
 from bleepstore.turns import next_turn
 
 OWN_PATH = "/_bleepstore/"
@@ -310,10 +309,10 @@ def _content_length(method: str, reply: Reply) -> int | None:
 
 
 def _log_aborted(x: Exchange, error: Exception) -> None:
-    """Log an aborted reply: in one line if the storage failed, otherwise with a traceback."""
+    """Log an aborted reply: in one line for a refusal or a storage fault, otherwise with a traceback."""
     note_fault(error, x)
     text = f"{type(error).__name__}: {error}"
-    unexpected = not isinstance(error, StorageFault)
+    unexpected = not isinstance(error, (S3Error, *FAULTS))
     log.error("aborted the reply to request %s: %s", x.request_id, text, exc_info=unexpected)
 
 

@@ -1,9 +1,12 @@
 """Replies to slow requests: first status 200, then whitespace to keep the connection open, then XML.
 
 Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_CompleteMultipartUpload.html
-Only CompleteMultipartUpload, CopyObject, UploadPartCopy and UpdateObjectEncryption reply in this way. SDKs
-treat an ``<Error>`` in such a reply as a failure. Nearly all requests are fast and get a normal reply with
-the right status.
+CompleteMultipartUpload, CopyObject, UploadPartCopy and UpdateObjectEncryption reply in this way. SDKs treat
+an ``<Error>`` in such a reply as a failure. Nearly all requests are fast and get a normal reply with the
+right status.
+
+RenameObject also needs it, because it may have to read its source. AWS's never takes long, so not all SDKs
+look for an ``<Error>`` there. A late failure therefore aborts its reply, which all clients notice.
 """
 
 from __future__ import annotations
@@ -26,8 +29,11 @@ DECLARATION = b'<?xml version="1.0" encoding="UTF-8"?>\n'
 log = logging.getLogger("bleepstore.s3")
 
 
-async def keep_alive_until(x: Exchange, work: Awaitable[Reply]) -> Reply:
-    """The reply of ``work``. If it takes long, the reply begins before the result is known."""
+async def keep_alive_until(x: Exchange, work: Awaitable[Reply], *, aborts: bool = False) -> Reply:
+    """The reply of ``work``. If it takes long, the reply begins before the result is known.
+
+    ``aborts``: a failure after that breaks the connection, instead of ending the body with an error document.
+    """
     task = asyncio.ensure_future(work)
     try:
         done, _ = await asyncio.wait((task,), timeout=STATUS_TIMEOUT)
@@ -36,20 +42,23 @@ async def keep_alive_until(x: Exchange, work: Awaitable[Reply]) -> Reply:
         raise
     if done:
         return task.result()
-    return Reply(headers={"content-type": XML_TYPE}, body=_KeptAlive(x, task))
+    return Reply(headers={"content-type": XML_TYPE}, body=_KeptAlive(x, task, aborts=aborts))
 
 
 class _KeptAlive:
     """A body that consists of whitespace until the task has the document."""
 
-    def __init__(self, x: Exchange, task: asyncio.Future[Reply]) -> None:
+    def __init__(self, x: Exchange, task: asyncio.Future[Reply], *, aborts: bool) -> None:
         self._x = x
         self._task = task
+        self._aborts = aborts
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         yield DECLARATION
         while not (await asyncio.wait((self._task,), timeout=KEEP_ALIVE_INTERVAL))[0]:
             yield b" "
+        if self._aborts:
+            self._task.result()  # raises the failure
         yield self._document().removeprefix(DECLARATION)
 
     def _document(self) -> bytes:
@@ -57,7 +66,8 @@ class _KeptAlive:
         try:
             body = self._task.result().body
             assert isinstance(body, bytes)
-            return body
+            # boto3 takes a body without an element for a failure.
+            return body or f"<{x.operation.name}Result/>".encode()
         except S3Error as error:
             return error_document(error, x.raw_path, x.request_id, x.host_id)
         except FAULTS as fault:

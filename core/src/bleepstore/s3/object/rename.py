@@ -22,6 +22,7 @@ from bleepstore.s3.authorization import authorize_again, may_have_changed
 from bleepstore.s3.event_origin import event_origin
 from bleepstore.s3.object.object_changes import MAX_ATTEMPTS
 from bleepstore.s3.requested_version import VERSION_ID
+from bleepstore.s3.slow_reply import keep_alive_until
 
 if TYPE_CHECKING:
     from bleepstore.objects.gateway.folder_objects import FolderObjects
@@ -31,6 +32,11 @@ MAX_TOKEN = 64
 
 
 async def rename_object(x: Exchange) -> Reply:
+    # Reading a large source takes minutes, and each retry after a timeout would read it once more.
+    return await keep_alive_until(x, _rename(x), aborts=True)
+
+
+async def _rename(x: Exchange) -> Reply:
     # Imported here because most servers get no renames.
     from bleepstore.s3.object import rename_source
 
