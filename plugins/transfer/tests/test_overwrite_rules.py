@@ -53,7 +53,9 @@ async def decisions(items, *, overwrite, row=None, history=None):
     metadata.object.return_value = (None, row)
     metadata.replication.key_history.return_value = history
     bucket = SimpleNamespace(id=1, name="bucket", documents={"versioning": b"Enabled"} if history else {})
-    decided = await decide(SimpleNamespace(metadata=metadata), bucket, items, overwrite=overwrite)
+    decided = await decide(
+        SimpleNamespace(metadata=metadata), bucket, items, overwrite=overwrite, keeps_null=True
+    )
     return [decision.kind for decision in decided]
 
 
@@ -96,7 +98,9 @@ async def test_versions_are_compared_by_id_even_before_the_bucket_has_versioning
     metadata = AsyncMock()
     metadata.object.return_value = (None, ROW)
     metadata.replication.key_history.return_value = NO_HISTORY
-    decided = await decide(Mock(metadata=metadata), Mock(documents={}), items, overwrite=False)
+    decided = await decide(
+        Mock(metadata=metadata), Mock(documents={}), items, overwrite=False, keeps_null=True
+    )
     assert [decision.kind for decision in decided] == [NEW] * len(items)
 
 
@@ -104,7 +108,9 @@ async def test_store_without_version_ids_compares_the_latest_object():
     metadata = AsyncMock(replication=None)
     metadata.object.return_value = (None, ROW)
     items = [item(size=11, version="id")]
-    decided = await decide(Mock(metadata=metadata), Mock(documents={}), items, overwrite=False)
+    decided = await decide(
+        Mock(metadata=metadata), Mock(documents={}), items, overwrite=False, keeps_null=True
+    )
     assert [decision.kind for decision in decided] == [CHANGED]
 
 

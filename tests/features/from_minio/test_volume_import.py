@@ -63,9 +63,21 @@ async def replacement(self, *arguments):
     return await original(self, *arguments)
 {owner}.{method} = replacement
 """
+WITH_LEGAL_HOLDS = """
+from dataclasses import replace
+from bleepstore.metadata import Lock
+from bleepstore_transfer.plugin_sources import bucket_import
+items_of = bucket_import.items_of
+def held(item):
+    return replace(item, original=replace(item.original, lock=Lock(hold=True)))
+bucket_import.items_of = lambda *arguments: [*map(held, items_of(*arguments))]
+"""
+"""MinIO cannot lock a version ``null``, but the source of another plugin may."""
 ROOT_KEYS = {"MINIO_ROOT_USER": FIRST.access_key, "MINIO_ROOT_PASSWORD": FIRST.secret_key}
 WITH_KEYS = f"import os; os.environ.update({aws.KEYS!r})"
 KILL = "os.kill(os.getpid(), signal.SIGKILL)"
+CLIENT = "from tests.support.wire.s3_client import S3Client"
+AT_NULL_VERSION = "(item.bucket, item.key) == ('versioned', 'null-only')"
 
 
 @dataclass(frozen=True)
@@ -78,10 +90,17 @@ class Volume:
     def copy(self, folder: Path) -> Path:
         return shutil.copytree(self.path, folder / "volume")
 
-    def assert_served_by(self, server: ServerProcess) -> None:
+    def assert_served_by(self, server: ServerProcess, *, was_running: bool = False) -> None:
+        """``was_running``: during the import, so that the versions ``null`` of ``versioned`` got ids."""
         with closing(Clients(server.port)) as s3:
-            assert_same_objects(read_objects(s3), self.objects)
+            objects = read_objects(s3)
             assert read_settings(s3) == self.settings
+        for path, history in self.objects.items():
+            for here, there in zip(objects[path], history, strict=True):
+                if was_running and path.startswith("versioned/") and there["VersionId"] == "null":
+                    assert here["VersionId"] != "null"
+                    here["VersionId"] = "null"
+        assert_same_objects(objects, self.objects)
 
 
 def assert_same_objects(actual: dict[str, Any], expected: dict[str, Any]) -> None:
@@ -161,7 +180,7 @@ def test_ten_thousand_objects_read_the_same_and_need_no_more_memory(volume, serv
 def test_import_into_running_server_leaves_volume_unchanged_and_second_run_changes_nothing(volume, server):
     before = files(volume.path)
     assert run_import(server.start(), volume.path, "--verify").endswith(": clean\n")
-    volume.assert_served_by(server)
+    volume.assert_served_by(server, was_running=True)
     with clients(server) as s3:
         assert s3.attempt("PUT", "/empty/too-large", bytes(2000)).code == "QuotaExceeded"
         newest, *older = (version["VersionId"] for version in volume.objects["versioned/null-between"])
@@ -207,6 +226,73 @@ def test_killed_import_continues_without_duplicates(volume, server):
     volume.assert_served_by(server.start())
     with clients(server) as s3:
         assert b"<Upload>" not in s3.ask("GET", "/locked?uploads").body
+
+
+@pytest.mark.ci
+def test_client_loses_no_version_while_null_versions_are_imported(volume, server):
+    server.start()
+    writes = "[c.ask(method, '/versioned/new', b'x') for method in ('PUT', 'PUT', 'DELETE')]"
+    action = f"{CLIENT}; c = S3Client({server.port}); {writes}"
+    prelude = before_version(AT_NULL_VERSION, action)
+
+    output = run_import(server, volume.path, "--bucket", "versioned", prelude=prelude)
+
+    listing = server.s3.list_object_versions(Bucket="versioned", Prefix="new")
+    assert len(listing.get("Versions", ())) == 2
+    assert "6 with new ids" in output
+
+
+@pytest.mark.ci
+def test_server_enables_the_versioning_that_a_killed_import_has_suspended(volume, server):
+    prelude = before_version(AT_NULL_VERSION, KILL)
+    run_import(server, volume.path, "--bucket", "versioned", status=-signal.SIGKILL, prelude=prelude)
+
+    server.start()
+    assert server.s3.get_bucket_versioning(Bucket="versioned")["Status"] == "Enabled"
+
+    server.s3.put_bucket_versioning(Bucket="versioned", VersioningConfiguration={"Status": "Suspended"})
+    server.stop()
+    server.start()
+    assert server.s3.get_bucket_versioning(Bucket="versioned")["Status"] == "Suspended"
+
+
+def test_null_version_with_a_new_id_hides_no_later_write_and_stays_deleted(volume, server):
+    key = {"Bucket": "versioned", "Key": "null-only"}
+    arguments = (volume.path, "--bucket", "versioned", "--prefix", "null-only")
+    server.start()
+    action = f"{CLIENT}; S3Client({server.port}).ask('PUT', '/versioned/null-only', b'later')"
+    run_import(server, *arguments, prelude=before_version(AT_NULL_VERSION, action))
+    assert server.read("versioned", "null-only") == b"later"
+
+    _, imported = server.s3.list_object_versions(Bucket="versioned")["Versions"]
+    server.s3.delete_object(**key, VersionId=imported["VersionId"])
+    assert "1 deleted here" in run_import(server, *arguments)
+
+
+def test_overwrite_makes_a_null_version_current_in_a_running_server(volume, server):
+    s3 = server.start().s3
+    s3.create_bucket(Bucket="other")
+    s3.put_object(Bucket="other", Key="folder/file", Body=b"own")
+    s3.put_bucket_versioning(Bucket="other", VersioningConfiguration={"Status": "Enabled"})
+    arguments = (volume.path, "--bucket", "plain", "--into", "other", "--prefix", "folder/file")
+    assert "changed other/folder/file" in run_import(server, *arguments, status=1)
+
+    run_import(server, *arguments, "--overwrite", "--verify")
+
+    assert len(server.read("other", "folder/file")) == 9
+    assert server.read("other", "folder/file", VersionId="null") == b"own"
+    assert "1 here already" in run_import(server, *arguments, "--overwrite")
+
+
+def test_null_version_with_a_new_id_gets_its_legal_hold(volume, server):
+    arguments = (volume.path, "--bucket", "versioned", "--prefix", "null-only")
+    run_import(server.start(), *arguments)
+    lock = {"ObjectLockEnabled": "Enabled"}
+    server.s3.put_object_lock_configuration(Bucket="versioned", ObjectLockConfiguration=lock)
+
+    run_import(server, *arguments, prelude=WITH_LEGAL_HOLDS)
+
+    assert server.s3.head_object(Bucket="versioned", Key="null-only")["ObjectLockLegalHoldStatus"] == "ON"
 
 
 def test_damaged_files_are_named_and_no_older_version_becomes_current(volume, server, tmp_path):
@@ -383,7 +469,7 @@ def test_gateway_gets_the_current_versions_and_names_the_rest(volume, server, tm
 def test_import_on_one_node_is_served_by_another(volume, tmp_path):
     with running(tmp_path, None) as nodes:
         Command(nodes[0], "import", then=[volume.path]).finish()
-        volume.assert_served_by(nodes[1])
+        volume.assert_served_by(nodes[1], was_running=True)
 
 
 def test_import_continues_after_a_full_disk(volume, server, tmp_path):

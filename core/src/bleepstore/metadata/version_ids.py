@@ -9,6 +9,8 @@ from __future__ import annotations
 
 VERSIONING = "versioning"
 """Name of the bucket document with the versioning state: ``Enabled`` or ``Suspended``."""
+SAVED_VERSIONING = "versioning-before-import"
+"""Name of a bucket document with the state that an import restores. It remains if the import is killed."""
 NULL_VERSION = "null"
 """The id that clients see for a version written while versioning was off or suspended."""
 _DIGITS = frozenset("0123456789abcdef")

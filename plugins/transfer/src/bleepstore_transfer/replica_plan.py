@@ -111,8 +111,12 @@ def _compare(
             elif digest in deleted:
                 yield Step(item, DELETED)
             else:
-                new_id = f"{_IMPORTED}{position:07x}{digest}"
-                yield Step(item, NEW, Replica(version=new_id, modified=modified))
+                yield Step(item, NEW, Replica(version=imported_id(item, position), modified=modified))
+
+
+def imported_id(item: Item, position: int = 0) -> str:
+    """The id that a version of another server gets in this store."""
+    return f"{_IMPORTED}{position:07x}{_digest(item)}"
 
 
 def _digest(item: Item) -> str:

@@ -17,6 +17,7 @@ from typing import Any
 from bleepstore import xml
 from bleepstore._time_units import DAY
 from bleepstore.admin.minio_paths import name_refusal
+from bleepstore.app.provisioning.interrupted_imports import resume_versioning
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
 from bleepstore.auth.policy_terms import ARN
@@ -80,6 +81,7 @@ def check_buckets(settings: Settings, objects: ObjectStore) -> None:
 
 async def provision(services: Services) -> None:
     """Create missing buckets, and apply the settings that have changed."""
+    await resume_versioning(services)
     await _warn_of_owners(services)
     await _bind_stored_policies(services)
     for configured in configured_buckets(services.settings):

@@ -8,6 +8,9 @@ is not. So a bucket with both kinds is read up to three times:
 3. the versions above them.
 
 Object lock forbids the second pass, so it is enabled afterwards, and a further pass sets the locks.
+
+While a server runs, versioning must stay enabled for its clients. The versions ``null`` then get ids, and one
+pass is enough.
 """
 
 from __future__ import annotations
@@ -45,6 +48,7 @@ AT_ONCE = 32
 PASSES = BELOW_NULL, NULL, ABOVE_NULL = range(3)
 HELD_BACK = "older versions of the key are not imported, because one of them would become the current version"
 OUTDATED = "an older version of the key is the current version here, until the newest one is imported"
+NEW_IDS = "its null versions got ids, because versioning must stay enabled while the server runs"
 
 
 class BucketImport:
@@ -68,6 +72,8 @@ class BucketImport:
         self._finished: set[str] = set()
         """The keys with findings whose later passes are skipped."""
         self._active_rules: Sequence[str] = ()
+        self._keeps_null = True
+        self._new_ids = 0
         self._has_locks = False
         self._lacks_versions = False
         self._is_postponed = False
@@ -77,6 +83,7 @@ class BucketImport:
     async def add_versions(self) -> None:
         """Import the missing versions, in passes. Raises the errors of :meth:`Importer.import_item`."""
         self._active_rules = await self._state.active_rules()
+        self._keeps_null = await self._state.may_suspend()
         try:
             for number in PASSES:
                 if number in self._needed:
@@ -84,6 +91,8 @@ class BucketImport:
         finally:
             if not self._options.dry_run:
                 await self._state.restore_versioning()
+        if self._new_ids:
+            self._report.add_note("with new ids", self._state.bucket.name, "", NEW_IDS, number=self._new_ids)
         if self._lacks_versions:
             text = "this store does not support versioning"
             self._report.add_omission(self._state.bucket.name, ["older versions"], text)
@@ -138,12 +147,19 @@ class BucketImport:
             self._has_locks |= any(item.original.lock is not None for item in items)
         if number not in passes or key.key in self._finished:
             return
-        decisions = await decide(self._services, self._state.bucket, items, overwrite=self._options.overwrite)
+        is_plain = self._is_plain(items)
+        decisions = await decide(
+            self._services,
+            self._state.bucket,
+            items,
+            overwrite=self._options.overwrite,
+            keeps_null=self._keeps_null,
+        )
+        items = [decision.renamed or item for item, decision in zip(items, decisions, strict=True)]
         if number == passes[0] and not await self._may_begin(items, decisions):
             if passes[-1] != number:
                 self._finished.add(key.key)
             return
-        is_plain = self._is_plain(items)
         items = self._with_predecessors(items, decisions)
         for item, decision, own_pass in zip(items, decisions, passes, strict=True):
             if own_pass != number:
@@ -181,7 +197,7 @@ class BucketImport:
     def _passes(self, items: Sequence[VersionItem]) -> list[int]:
         """The pass of each version."""
         null = next((index for index, item in enumerate(items) if item.version is None), None)
-        if null is None or self._is_plain(items):
+        if null is None or not self._keeps_null or self._is_plain(items):
             return [BELOW_NULL] * len(items)
         return [BELOW_NULL] * null + [NULL] + [ABOVE_NULL] * (len(items) - null - 1)
 
@@ -233,6 +249,8 @@ class BucketImport:
             preview(report, item)
         elif not await self._write(item, is_plain=is_plain):
             return False
+        if decision.kind == NEW and decision.renamed is not None:
+            self._new_ids += 1
         is_stored = decision.kind == HERE or (decision.kind == NEW and not self._options.dry_run)
         if self._options.verify and is_stored and not item.marker:
             bucket = self._state.bucket
@@ -245,8 +263,10 @@ class BucketImport:
             report_version(self._report, "unreadable", item, item.original.problem)
             return False
         try:
-            if not is_plain:
-                await self._state.require_versioning(SUSPENDED if item.version is None else ENABLED)
+            if item.version is not None:
+                await self._state.require_versioning(ENABLED)
+            elif not is_plain:
+                await self._state.require_versioning(SUSPENDED)
         except Refused as refused:
             report_version(self._report, "refused", item, f"it needs a different versioning state: {refused}")
             return False

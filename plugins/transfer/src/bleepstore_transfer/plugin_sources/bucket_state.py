@@ -11,12 +11,10 @@ from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.replication import IMPORTED
-from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.metadata.version_ids import SAVED_VERSIONING, VERSIONING
 
 ENABLED = b"Enabled"
 SUSPENDED = b"Suspended"
-SAVED_VERSIONING = "versioning-before-import"
-"""Name of a document with the state of versioning to restore. It remains if the import is killed."""
 
 
 class BucketState:
@@ -25,21 +23,24 @@ class BucketState:
     def __init__(self, services: Services, bucket: BucketRecord) -> None:
         self.bucket = bucket
         self._services = services
+        self._is_served = services.metadata.attached or services.metadata.replicated
         self._lock = asyncio.Lock()
         self._versioning: bytes | None = None
         """The state that :meth:`require_versioning` has ensured."""
 
     async def active_rules(self) -> list[str]:
         """The settings of the bucket that would act on imported versions."""
-        metadata = self._services.metadata
         documents = self.bucket.documents
-        is_served = metadata.attached or metadata.replicated
         active = {
-            "lifecycle rules": LIFECYCLE in documents and is_served,
+            "lifecycle rules": LIFECYCLE in documents and self._is_served,
             "notifications": NOTIFICATION in documents,
             "a default retention": bool(await self._document(OBJECT_LOCK)),
         }
         return [name for name, is_active in active.items() if is_active]
+
+    async def may_suspend(self) -> bool:
+        """Whether versioning may be suspended. If clients rely on it, their writes would replace versions."""
+        return not self._is_served or await self._document(VERSIONING) == SUSPENDED
 
     async def require_versioning(self, state: bytes) -> None:
         """Set the state until :meth:`restore_versioning`. Raises Refused."""
@@ -50,7 +51,7 @@ class BucketState:
                 await self._put(IMPORTED, b"%d" % self._services.clock())
             existing = await self._document(VERSIONING)
             if existing != state:
-                # Save the state before changing it, so that the next run can restore it after a kill.
+                # Save the state first, so that a server or the next run restores it after a kill.
                 if await self._document(SAVED_VERSIONING) is None:
                     await self._put(SAVED_VERSIONING, existing or ENABLED)
                 await self._put(VERSIONING, state)

@@ -23,6 +23,7 @@ from bleepstore_transfer.import_sources import SMALL, Item, Opened
 from bleepstore_transfer.object_import import Importer, ItemBody
 from bleepstore_transfer.plugin_sources.part_import import PartImport, PartSplitter, checked_etag
 from bleepstore_transfer.plugin_sources.source_items import VersionItem, VersionReader
+from bleepstore_transfer.plugin_sources.version_plan import substitute_id
 from bleepstore_transfer.progress import Progress
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.verifying import VerificationFailed
@@ -88,7 +89,9 @@ class VersionWriter(Importer):
         """Lock a version that was imported before the bucket had object lock. Later changes here are kept."""
         metadata = self._services.metadata
         lock = item.original.lock
-        _, row = await metadata.object(bucket.name, item.key, item.version or NULL_VERSION)
+        _, row = await metadata.object(bucket.name, item.key, item.version or substitute_id(item))
+        if row is None and item.version is None:
+            _, row = await metadata.object(bucket.name, item.key, NULL_VERSION)
         if lock is None or row is None:
             return
         is_other_object = item.etag and row.etag != item.etag
