@@ -26,7 +26,7 @@ from bleepstore.storage._cloud_bucket import cloud_of, served_cloud
 from bleepstore.storage.native import NativeBackend
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.parallel_work import for_each
-from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions
+from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions, readable_buckets
 from bleepstore.upkeep.upstream_listing import gateway_of, is_same, upstream_of
 from bleepstore.user_input.bucket_addresses import merge_prefixes
 
@@ -93,12 +93,15 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
         # The export would read the blobs of the original, and seem to prove that the backup has them.
         raise CommandFailed(f"{services.directory}: is a metadata-only backup: export from its store")
     warn_of_live_objects(services)
-    buckets = [bucket async for bucket in all_buckets(services, options.bucket)]
-    missing = sorted(set(options.bucket) - {bucket.name for bucket in buckets})
+    buckets, damaged = await _buckets(services, options.bucket)
+    missing = sorted(set(options.bucket) - {bucket.name for bucket in buckets} - set(damaged))
     if missing:
         hint = "; to export a snapshot, fork it first" if "@" in missing[0] else ""
         raise CommandFailed(f"--bucket {missing[0]}: this bucket does not exist{hint}")
-    target = _target(options, services, len(buckets))
+    target = _target(options, services, len(buckets) + len(damaged))
+    for name in damaged:
+        text = f"a bucket whose row cannot be read is not exported: {_rescue(services)} may recover it"
+        report.add_finding("damaged", name, "", text)
     await check_export(options, services, [bucket.name for bucket in buckets])
     searches_backup = options.prefix and _is_backup(options, services)
     if searches_backup and not await _has_prefix(options, services, buckets):
@@ -124,6 +127,30 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
     finally:
         await target.stop()
     await _report_hidden(options, services, buckets, report)
+    try:
+        await _report_omitted(options, services, report)
+    except MetadataDamaged:
+        text = "a damaged row has stopped the search for objects that only the cloud or folder has"
+        report.add_finding("damaged", "*", "", text)
+
+
+async def _buckets(services: Services, only: Sequence[str]) -> tuple[list[BucketRecord], list[str]]:
+    """The selected buckets, and the names of the damaged ones. ``*`` stands for names that are unknown."""
+    with suppress(*LISTING_ERRORS):
+        return [bucket async for bucket in all_buckets(services, only)], []
+
+    intact = [bucket async for bucket in readable_buckets(services) if not only or bucket.name in only]
+    if not only:
+        return intact, ["*"]
+    return intact, sorted(set(only) - {bucket.name for bucket in intact})
+
+
+def _rescue(services: Services) -> str:
+    return "`bleepstore salvage`" if services.settings.storage.backend == "local" else "a restore"
+
+
+async def _report_omitted(options: Namespace, services: Services, report: Report) -> None:
+    """Report the objects of a cloud or folder that have no rows. Raises MetadataDamaged."""
     if services.objects.is_watched or served_cloud(services.storage) is not None:
         await _report_unscanned(options, services, report)
         return
@@ -142,8 +169,7 @@ async def _keys(
             after = entry.key
             yield entry.key, int(entry.size)
     except LISTING_ERRORS:
-        rescue = "`bleepstore salvage`" if services.settings.storage.backend == "local" else "a restore"
-        text = f"objects whose rows cannot be read are not exported: {rescue} may recover them"
+        text = f"objects whose rows cannot be read are not exported: {_rescue(services)} may recover them"
         report.add_finding("damaged", bucket.name, "", text)
         while page := await services.metadata.upstream_states(bucket, after=after, limit=PAGE):
             after = page[-1][0]

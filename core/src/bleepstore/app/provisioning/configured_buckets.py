@@ -100,6 +100,12 @@ async def provision(services: Services) -> None:
         except NotMounted as fault:  # the other buckets can be served
             log.warning("bucket %s: %s", named.name, fault)
             bucket = await services.metadata.bucket(named.name)
+        except MetadataDamaged:
+            if services.metadata.replicated:
+                raise  # the node has started, and tries again
+            # Requests to this bucket fail too, but the other buckets can be served.
+            log.warning("bucket %s: its settings were not applied, because its row is damaged", named.name)
+            continue
         except StorageFault as fault:
             raise ConfigError(f"bucket {named.name!r} cannot be created: {fault}") from fault
         if bucket is not None and is_named(services, "buckets", (configured.name,), bucket):
@@ -145,9 +151,10 @@ async def _warn_of_owners(services: Services) -> None:
     """Log the buckets that have a name in ``sources`` or ``server.websites``, but another owner."""
     for at, entries in bucket_references.bucket_references(services.settings):
         for entry in entries:
-            bucket = await services.metadata.bucket(NamedBucket.parse(entry).name)
-            if bucket is not None:
-                is_named(services, ".".join(at), entries, bucket)
+            with suppress(MetadataDamaged):  # the engine has recorded the problem
+                bucket = await services.metadata.bucket(NamedBucket.parse(entry).name)
+                if bucket is not None:
+                    is_named(services, ".".join(at), entries, bucket)
 
 
 async def _apply_quotas(services: Services) -> None:
