@@ -3,13 +3,16 @@
 import json
 import re
 import threading
+from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 from bleepstore.cli.main import main, parser_of
 
 from tests.support.accounts import FIRST, SECOND
+from tests.support.server import ServerProcess
 
 ROOT_KEYS = {"access_key": FIRST.access_key, "secret_key": FIRST.secret_key}
 PRIVATE_KEYS = {"access_key": "team", "secret_key": "the-secret-of-the-team"}
@@ -234,6 +237,27 @@ def test_profile_for_this_server_without_keys_is_not_replaced_by_root(own, expor
     assert "export-credentials" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("section", ["profile viewer", 'profile "viewer"'])
+def test_endpoint_of_a_profile_chooses_the_server(own, other, export, section):
+    configure(own.server_port)
+    keys = "aws_access_key_id = viewer\naws_secret_access_key = secret"
+    Path("config").write_text(f"[{section}]\nendpoint_url = {other.url}\n{keys}")
+    export(None, None, None, AWS_CONFIG_FILE="config", AWS_PROFILE="viewer")
+    assert main(["batch", "delete", "lake", "--yes"]) == 2
+    assert own.requests == []
+    assert other.signers() == {"viewer"}
+
+
+@pytest.mark.parametrize("profile", ["other-node", "misspelled"])
+def test_unusable_profile_is_not_replaced_by_root(own, other, export, capsys, profile):
+    configure(own.server_port)
+    Path("config").write_text(f"[profile other-node]\nendpoint_url = {other.url}\ncredential_process = keys")
+    export(None, None, None, AWS_CONFIG_FILE="config", AWS_PROFILE=profile)
+    assert main(["batch", "delete", "lake", "--yes"]) == 2
+    assert own.requests == other.requests == []
+    assert f"the profile {profile}" in capsys.readouterr().err
+
+
 def test_profile_for_aws_does_not_disturb_commands(server, export):
     configure(server.port)
     Path("config").write_text("[profile work]\nsso_session = company")
@@ -365,6 +389,62 @@ def test_gateway_from_a_command_line_is_recognized_by_its_store(own, other, expo
     export(other.url)
     main(["user", "list"])
     assert other.requests == []
+
+
+@contextmanager
+def running(server):
+    try:
+        yield server.start()
+    finally:
+        server.kill()
+
+
+def gateway_from_a_command_line(folder, upstream):
+    """A server with the data directory ``folder``, whose provider is only in its variables."""
+    variables = {
+        "AWS_ENDPOINT_URL": upstream.url,
+        "AWS_ACCESS_KEY_ID": FIRST.access_key,
+        "AWS_SECRET_ACCESS_KEY": FIRST.secret_key,
+        "AWS_DEFAULT_REGION": upstream.region,
+    }
+    bucket = f"provider-{uuid4()}"
+    upstream.s3.create_bucket(Bucket=bucket)
+    arguments = ["serve", str(Path(folder).absolute()), "--files", f"s3://{bucket}", "--port", "0"]
+    logs = Path(f"logs-of-{folder}").absolute()
+    return running(ServerProcess(logs, arguments=arguments, environ=variables))
+
+
+def test_gateway_in_the_current_folder_is_not_mistaken_for_its_provider(server, export, capsys):
+    with gateway_from_a_command_line("state", server) as gateway:
+        export(server.url, FIRST.access_key, FIRST.secret_key)
+        assert main(["user", "add", "for-the-gateway", "--rights", "read-only", "--json"]) == 0
+        assert json.loads(capsys.readouterr().out)["endpoint"] == gateway.url
+
+        with gateway_from_a_command_line("second", server):
+            assert main(["user", "list"]) == 2
+            assert "second and state" in capsys.readouterr().err
+
+    assert main(["user", "list"]) == 0
+    assert "for-the-gateway" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("place", ["variable", "setting"])
+def test_only_the_endpoint_of_a_running_backup_is_ignored(own, other, export, tmp_path, place):
+    """Here, ``own`` is the target of the backups, and ``other`` is another node."""
+    keys = {"AWS_ACCESS_KEY_ID": "backup", "AWS_SECRET_ACCESS_KEY": "secret"}
+    variables = keys | ({"AWS_ENDPOINT_URL": own.url} if place == "variable" else {})
+    assert main(["key", "create", "backup.key"]) == 0
+    backup = {"to": "s3://offsite/store", "key_file": str(Path("backup.key").absolute())}
+    backup |= {"aws": {"endpoint_url": own.url}} if place == "setting" else {}
+    with running(ServerProcess(tmp_path / "node", settings={"backup": backup}, environ=variables)) as node:
+        configure(node.port, data_dir=str(node.data), backup=backup)
+
+        export(other.url, "removed-key")
+        assert main(["user", "list"]) == 2
+        assert other.signers() == {"removed-key"}
+
+        export(own.url)
+        assert main(["user", "list"]) == 0
 
 
 def test_variables_apply_if_the_backup_has_another_service(own, other, export):

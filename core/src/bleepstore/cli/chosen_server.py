@@ -5,7 +5,6 @@ See ``specs/server/commands.md``. Health checks use this module, so it imports n
 
 from __future__ import annotations
 
-import os
 from argparse import Namespace
 from contextlib import suppress
 from pathlib import Path
@@ -14,13 +13,12 @@ from urllib.parse import urlsplit
 
 from bleepstore.cli.configured_server import ConfiguredServer, check_store, configuration_of_store, is_served
 from bleepstore.cli.container import announced_url
+from bleepstore.config.aws_shell import endpoint_source, origin, shell_endpoint
 from bleepstore.config.data_directory import DATABASE
 from bleepstore.config.local_endpoint import local_endpoint
+from bleepstore.config.server_records.server_address import read_aws_origins
 from bleepstore.settings import ConfigError
 from bleepstore.terminal import CommandFailed, print_error
-
-ENDPOINT_VARIABLES = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL")
-"""The first one that is set counts, as in the AWS SDKs."""
 
 
 class StoreNotServed(CommandFailed):
@@ -35,7 +33,7 @@ class ChosenServer(NamedTuple):
     is_named: bool = False
     """Whether the command line has ``--config`` or a data directory."""
     is_shell_endpoint: bool = False
-    """Whether ``AWS_ENDPOINT_URL`` names this server."""
+    """Whether ``AWS_ENDPOINT_URL``, or else the shell's profile, names this server."""
     is_configured: bool = False
     """Whether the configuration describes this server. Otherwise the following fields are empty."""
     certificate: Path | None = None
@@ -80,25 +78,23 @@ def choose_server(options: Namespace, *, may_be_announced: bool = False) -> Chos
     if shell_url is not None:
         server = _described(ChosenServer(shell_url, "shell", is_shell_endpoint=True))
         if not _is_used_by_server(server):
-            return _checked(server)
+            directory = _server_in_current_folder(server)
+            if directory is None:
+                return _checked(server)
+            config = configuration_of_store(directory, None)
 
     announced = announced_url() if may_be_announced and not is_named else None
     url = announced or ConfiguredServer(config, directory).url()
     if shell_url is not None and "endpoint_noted" not in options:
         options.endpoint_noted = True
-        print_error(f"using {url}, because AWS_ENDPOINT_URL is for the server's own requests; see --endpoint")
+        print_error(f"using {url}, because that server itself uses {endpoint_source()}; see --endpoint")
     return _described(ChosenServer(url, "configuration", config, is_named), directory)
-
-
-def shell_endpoint() -> str | None:
-    """The URL in the variables of AWS."""
-    return next((os.environ[name] for name in ENDPOINT_VARIABLES if os.environ.get(name)), None)
 
 
 def _checked(server: ChosenServer) -> ChosenServer:
     """Check the URL from the shell. Raises CommandFailed, without the URL: it can contain a password."""
     if origin(server.url) is None or "@" in urlsplit(server.url).netloc:
-        name = next(name for name in ENDPOINT_VARIABLES if os.environ.get(name))
+        name = endpoint_source()
         raise CommandFailed(f"{name}: expected http://HOST:PORT or https://HOST, without a password")
     return server
 
@@ -137,18 +133,24 @@ def _is_used_by_server(shell: ChosenServer) -> bool:
     if shell.is_configured:
         return False
     try:
-        endpoints = ConfiguredServer(None).aws_endpoints()
+        return ConfiguredServer(None).calls(shell.url)
     except (ConfigError, OSError):
         return False  # no server could start in this shell
-    return any(not endpoint or origin(endpoint) == origin(shell.url) for endpoint in endpoints)
 
 
-def origin(url: str) -> tuple[str, str | None, int] | None:
-    """Scheme, host and port; ``None`` if the text is not a URL of HTTP."""
-    try:
-        parts = urlsplit(url)
-        port = {"http": 80, "https": 443}[parts.scheme]
-        port = port if parts.port is None else parts.port
-    except (KeyError, ValueError):
+def _server_in_current_folder(shell: ChosenServer) -> str | None:
+    """The data directory of a running server that itself uses the shell's endpoint. Raises CommandFailed.
+
+    After ``serve ./state --files s3://BUCKET``, no configuration says that the variables are the gateway's.
+    """
+    if shell.is_configured:
         return None
-    return parts.scheme, "127.0.0.1" if parts.hostname == "localhost" else parts.hostname, port
+    found = sorted(
+        str(database.parent)
+        for database in Path().glob(f"*/{DATABASE}")
+        if origin(shell.url) in (read_aws_origins(database.parent) or ()) and is_served(database)
+    )
+    if len(found) > 1:
+        names = " and ".join(found)
+        raise CommandFailed(f"the servers of {names} use {endpoint_source()}: choose one with --endpoint")
+    return found[0] if found else None

@@ -5,11 +5,17 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
+from bleepstore.config.aws_shell import aws_endpoints, origin
 from bleepstore.config.data_directory import DATABASE, RAFT_PATH, ROOT_DIR, SQLITE_PATH
 from bleepstore.config.loader import find_file
 from bleepstore.config.local_endpoint import local_endpoint
 from bleepstore.config.server_records.run_file import read_run_file, server_at
-from bleepstore.config.server_records.server_address import BACKEND, read_address, read_setting
+from bleepstore.config.server_records.server_address import (
+    BACKEND,
+    read_address,
+    read_aws_origins,
+    read_setting,
+)
 from bleepstore.config.single_settings import SingleSettings
 from bleepstore.settings import ConfigError, ServerSettings, TlsSettings
 from bleepstore.sqlite.directory_locks import has_writer
@@ -48,17 +54,21 @@ class ConfiguredServer:
         default, _ = self._defaults.get(name, ("", ""))
         return str(self._settings.get(name) or default)
 
+    def calls(self, url: str) -> bool:
+        """Whether a gateway, a backup or a key service sends requests to the shell's endpoint ``url``."""
+        database = self._database()
+        # A running server may have started in a shell with other variables.
+        recorded = read_aws_origins(database.parent) if database and is_served(database) else None
+        if recorded is not None:
+            return origin(url) in recorded
+        return any(origin(endpoint or url) == origin(url) for endpoint in self.aws_endpoints())
+
     def aws_endpoints(self) -> list[str]:
         """The ``endpoint_url`` of each part that calls AWS. If it is empty, the SDK reads the variables."""
         database = self._database()
         # `serve --files s3://BUCKET` needs no configuration.
         backend = self._settings.get(BACKEND) or (database and read_setting(database.parent, BACKEND))
-        is_used = {
-            "storage.aws": backend == "aws",
-            "backup.aws": (self._settings.get("backup.to") or "").startswith("s3://"),
-            "encryption.aws": self._settings.get("encryption.kms") == "aws",
-        }
-        return [self._settings.get(f"{name}.endpoint_url") or "" for name in is_used if is_used[name]]
+        return aws_endpoints(self._settings.get, is_gateway=backend == "aws")
 
     def _database(self) -> Path | None:
         """The configured database, if it is readable. A configuration can be a copy on another machine."""

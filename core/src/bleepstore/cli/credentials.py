@@ -8,8 +8,9 @@ from contextlib import closing
 from typing import TYPE_CHECKING, NamedTuple
 
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
-from bleepstore.cli.chosen_server import ChosenServer, are_aws_variables_taken, shell_endpoint
+from bleepstore.cli.chosen_server import ChosenServer, are_aws_variables_taken
 from bleepstore.cli.shell_keys import shell_keys
+from bleepstore.config.aws_shell import shell_endpoint
 from bleepstore.config.loader import Configuration
 from bleepstore.secret import Secret
 from bleepstore.settings import ANY_REGION, DEFAULT_SECRET_KEY, ConfigError

@@ -14,9 +14,10 @@ from http.client import HTTPException
 from urllib.error import HTTPError, URLError
 from urllib.request import HTTPSHandler, OpenerDirector, ProxyHandler, build_opener
 
-from bleepstore.cli.chosen_server import StoreNotServed, choose_server, origin
+from bleepstore.cli.chosen_server import StoreNotServed, choose_server
 from bleepstore.cli.container import announced_url
 from bleepstore.cli.options import add_server_options
+from bleepstore.config.aws_shell import origin
 from bleepstore.http.outgoing_tls import connection_fault, tls_context
 from bleepstore.terminal import (
     DONE,

@@ -1,16 +1,12 @@
-"""Finds the keys with which the AWS CLI would sign in this shell.
-
-Authority: https://docs.aws.amazon.com/cli/latest/userguide/cli-configure-files.html
-"""
+"""Finds the keys with which the AWS CLI would sign in this shell."""
 
 from __future__ import annotations
 
 import os
-from configparser import Error, RawConfigParser
-from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.cli.chosen_server import ChosenServer
+from bleepstore.config.aws_shell import profile_name, read_profile
 from bleepstore.secret import Secret
 from bleepstore.terminal import CommandFailed
 
@@ -25,7 +21,7 @@ class ShellKeys(NamedTuple):
 
 
 def shell_keys(server: ChosenServer) -> ShellKeys | None:
-    """The keys in the variables, or else in the profile. Raises CommandFailed if they are unusable."""
+    """The keys in the variables, or else in the profile. Raises CommandFailed, ConfigError."""
     region = os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION", "")
     access_key = os.environ.get("AWS_ACCESS_KEY_ID", "").strip()
     secret_key = os.environ.get("AWS_SECRET_ACCESS_KEY", "").strip()
@@ -36,11 +32,18 @@ def shell_keys(server: ChosenServer) -> ShellKeys | None:
         raise CommandFailed("AWS_ACCESS_KEY_ID is set: set AWS_SECRET_ACCESS_KEY too")
 
     # Every shell has the default profile, so it counts only together with the shell's endpoint.
-    name = os.environ.get("AWS_PROFILE") or os.environ.get("AWS_DEFAULT_PROFILE")
+    name = profile_name()
     if not name and not server.is_shell_endpoint:
         return None
 
-    profile = _profile(name or "default")
+    profile = read_profile(name or "default")
+    if profile is None:
+        if name:
+            raise CommandFailed(
+                f"the profile {name} (AWS_PROFILE) does not exist: correct it, or pass --config"
+            )
+        return None
+
     are_for_server = server.is_shell_endpoint or server.has_address(profile.get("endpoint_url", ""))
     access_key = profile.get("aws_access_key_id", "")
     secret_key = profile.get("aws_secret_access_key", "")
@@ -60,23 +63,3 @@ def shell_keys(server: ChosenServer) -> ShellKeys | None:
 
 def _token(text: str) -> Secret | None:
     return Secret(text.strip()) if text.strip() else None
-
-
-def _profile(name: str) -> dict[str, str]:
-    """The settings of a profile, from both files. Raises CommandFailed."""
-    section = name if name == "default" else f"profile {name}"
-    settings = _section("AWS_CONFIG_FILE", "~/.aws/config", section)
-    return settings | _section("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials", name)
-
-
-def _section(variable: str, default: str, name: str) -> dict[str, str]:
-    path = Path(os.path.expanduser(os.environ.get(variable) or default))  # noqa: PTH111 - never raises
-    parser = RawConfigParser()
-    try:
-        parser.read(path, encoding="utf-8-sig")
-    except (Error, UnicodeError):
-        # The parser's message would quote a line, which can have a secret.
-        raise CommandFailed(
-            f"{path}: is not a valid file of profiles: correct it, or pass --config"
-        ) from None
-    return dict(parser[name]) if name in parser else {}

@@ -13,6 +13,7 @@ import re
 from pathlib import Path
 from typing import Any
 
+from bleepstore.config.aws_shell import aws_endpoints, origin, shell_endpoint
 from bleepstore.config.data_directory import DATABASE, ROOT_DIR, SQLITE_PATH, database_path
 from bleepstore.config.server_records.run_file import address_settings
 from bleepstore.objects.encryption.root_key_requirement import requires_root_key
@@ -48,6 +49,7 @@ def note_address(settings: Settings, port: int) -> None:
         "configuration": settings.server.configuration_file,
         "settings": _recorded_settings(settings, database.parent.absolute()),
         "requires_root_key": requires_root_key(settings),
+        "aws_origins": _aws_origins(settings),
     }
     content = json.dumps(document).encode()
     try:
@@ -57,6 +59,15 @@ def note_address(settings: Settings, port: int) -> None:
     except OSError:
         with contextlib.suppress(OSError):  # an earlier address would be wrong
             note.unlink()
+
+
+def _aws_origins(settings: Settings) -> list[tuple[Any, ...]]:
+    """Scheme, host and port of the endpoints for the SDK of AWS. A whole URL can contain a password."""
+    endpoints = aws_endpoints(
+        lambda name: _value(settings, name), is_gateway=settings.storage.backend == "aws"
+    )
+    origins = [origin(endpoint or shell_endpoint() or "") for endpoint in endpoints]
+    return [one for one in origins if one is not None]
 
 
 def _recorded_settings(settings: Settings, directory: Path) -> dict[str, tuple[Any, str]]:
@@ -99,10 +110,14 @@ def compared_value(settings: Settings, name: str) -> Any:
     """A setting in the form of the record."""
     if name == ROOT_KEY:
         return _root_key_marks(settings)
-    value = getattr(section_of(settings, name), name.rpartition(".")[2], None)
+    value = _value(settings, name)
     if name in BACKUPS:
         return bool(value)  # a URL can contain credentials
     return str(value.absolute()) if isinstance(value, Path) else value
+
+
+def _value(settings: Settings, name: str) -> Any:
+    return getattr(section_of(settings, name), name.rpartition(".")[2], None)
 
 
 def _root_key_marks(settings: Settings) -> list[str]:
@@ -134,6 +149,13 @@ def read_address(directory: Path) -> tuple[dict[str, Any], str]:
         document = json.loads((directory / NOTE).read_bytes())
         return dict(document["address"]), str(document["configuration"])
     return {}, ""
+
+
+def read_aws_origins(directory: Path) -> list[tuple[Any, ...]] | None:
+    """The services other than AWS's own to which the last server's SDK connected. ``None`` if unknown."""
+    with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+        return [tuple(one) for one in json.loads((directory / NOTE).read_bytes())["aws_origins"]]
+    return None
 
 
 def read_setting(directory: Path, name: str) -> Any:
