@@ -2,16 +2,18 @@
 
 import base64
 import json
+from contextlib import ExitStack
 
 import httpx
 import pytest
 
 from tests.access.iam.guarded_scene import add_user
+from tests.support.accounts import FIRST
 from tests.support.encryption import ARN, MODES, refused
 from tests.support.iam_policies import allow, policy
 from tests.support.jobs import arn, job_server
 from tests.support.query_calls import KeyPair
-from tests.support.replication import put_rules, rule, versioned_bucket
+from tests.support.replication import put_rules, rule, versioned_bucket, wait_until_sent
 from tests.support.wire.signed_wire import Unsigned, Wire
 
 TEXT = b"secret\n"
@@ -28,13 +30,36 @@ def denied():
     return refused(403, "AccessDenied", "kms:Decrypt")
 
 
+GATEWAY = pytest.param("gateway", marks=pytest.mark.system)
+in_each_mode = pytest.mark.parametrize("server", ["aws", "minio", GATEWAY], indirect=True)
+in_each_dialect = pytest.mark.parametrize("server", ["aws", "minio"], indirect=True)
+
+
+def gateway_of(cloud, bucket, directory):
+    """A gateway in front of a bucket of another server. It is not started."""
+    section = {"endpoint_url": cloud.url, "bucket": bucket, "region": cloud.region}
+    gateway = job_server(directory, storage={"backend": "aws", "aws": section})
+    gateway.environ = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
+    gateway.kms_keys = ()
+    return gateway
+
+
 @pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    server = job_server(tmp_path_factory.mktemp("kms-readers"))
-    try:
-        yield server.start()
-    finally:
-        server.kill()
+def server(request, tmp_path_factory):
+    """A store with the rules of AWS or MinIO, or a gateway in front of a store."""
+    mode = getattr(request, "param", "aws")
+    directory = tmp_path_factory.mktemp("kms-readers")
+    with ExitStack() as stack:
+        server = job_server(directory / "store")
+        stack.callback(server.kill)
+        if mode == "minio":
+            server.settings["server"]["dialect"] = "minio"
+        server.start()
+        if mode == "gateway":
+            server = gateway_of(server, server.bucket(), directory / "gateway")
+            stack.callback(server.kill)
+            server.start()
+        yield server
 
 
 @pytest.fixture
@@ -48,10 +73,18 @@ def bucket(server):
     return name
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def user(server):
     """The keys of a user who may do everything, except decrypt with the key ``one``."""
     return add_user(server, EVERYTHING, deny_decrypt(Resource=f"{ARN}one"))[1]
+
+
+def kms_rule(destination):
+    return rule(
+        destination,
+        SourceSelectionCriteria={"SseKmsEncryptedObjects": {"Status": "Enabled"}},
+        to={"EncryptionConfiguration": {"ReplicaKmsKeyID": "two"}},
+    )
 
 
 def upload_one_part(s3, bucket):
@@ -60,6 +93,7 @@ def upload_one_part(s3, bucket):
     return at, s3.upload_part(**at, PartNumber=1, Body=TEXT)["ETag"]
 
 
+@in_each_mode
 def test_anonymous_client_cannot_read(server, bucket):
     anonymous = Unsigned(server)
     assert anonymous.read(f"/{bucket}/s3") == TEXT
@@ -71,6 +105,7 @@ def test_anonymous_client_cannot_read(server, bucket):
     assert anonymous.ask("GET", f"/{bucket}/kms?partNumber=1").status == 400
     assert anonymous.ask("GET", f"/{bucket}/kms?attributes", x_amz_object_attributes="ETag").status == 400
     assert anonymous.ask("PUT", f"/{bucket}/copy", x_amz_copy_source=f"{bucket}/kms").status == 400
+    assert anonymous.ask("POST", f"/{bucket}/kms?select&select-type=2").status == 400
 
 
 def test_anonymous_client_learns_nothing_about_a_private_object(server):
@@ -79,6 +114,7 @@ def test_anonymous_client_learns_nothing_about_a_private_object(server):
     assert Unsigned(server).ask("GET", f"/{bucket}/kms").status == 403
 
 
+@in_each_mode
 def test_website_does_not_show_the_object(server, bucket):
     website = {"IndexDocument": {"Suffix": "kms"}, "ErrorDocument": {"Key": "other-kms"}}
     server.s3.put_bucket_website(Bucket=bucket, WebsiteConfiguration=website)
@@ -90,29 +126,36 @@ def test_website_does_not_show_the_object(server, bucket):
         assert TEXT not in reply.content
 
 
+@in_each_mode
 def test_deny_refuses_each_way_to_the_content(server, bucket, user):
     s3 = server.client(user)
     at = {"Bucket": bucket, "Key": "kms"}
-    server.s3.put_object_annotation(**at, AnnotationName="note", AnnotationPayload=TEXT)
     upload = s3.create_multipart_upload(Bucket=bucket, Key="copy")["UploadId"]
     with denied():
         s3.get_object(**at)
     with denied():
         s3.get_object(**at, VersionId="null", Range="bytes=0-1")
     with denied():
-        s3.get_object_annotation(**at, AnnotationName="note")
-    with denied():
         s3.copy_object(Bucket=bucket, Key="copy", CopySource=at)
     with denied():
         s3.upload_part_copy(Bucket=bucket, Key="copy", UploadId=upload, PartNumber=1, CopySource=at)
     with denied():
-        s3.update_object_encryption(**at, ObjectEncryption={"SSEKMS": {"KMSKeyArn": f"{ARN}two"}})
-    with refused(403, "AccessDenied"):
-        s3.rename_object(Bucket=bucket, Key="copy", RenameSource=f"{bucket}/kms")
-    with denied():
         csv = {"InputSerialization": {"CSV": {}}, "OutputSerialization": {"CSV": {}}}
         s3.select_object_content(**at, Expression="SELECT * FROM S3Object", ExpressionType="SQL", **csv)
     assert httpx.get(s3.generate_presigned_url("get_object", at)).status_code == 403
+
+
+@in_each_dialect
+def test_deny_refuses_the_operations_that_gateways_lack(server, bucket, user):
+    s3 = server.client(user)
+    at = {"Bucket": bucket, "Key": "kms"}
+    server.s3.put_object_annotation(**at, AnnotationName="note", AnnotationPayload=TEXT)
+    with denied():
+        s3.get_object_annotation(**at, AnnotationName="note")
+    with denied():
+        s3.update_object_encryption(**at, ObjectEncryption={"SSEKMS": {"KMSKeyArn": f"{ARN}two"}})
+    with refused(403, "AccessDenied"):
+        s3.rename_object(Bucket=bucket, Key="copy", RenameSource=f"{bucket}/kms")
 
 
 def test_deny_leaves_other_keys_and_the_metadata_readable(server, bucket, user):
@@ -139,6 +182,7 @@ def test_parts_are_refused_before_and_after_the_completion(server, bucket, user)
     assert Unsigned(server).ask("GET", target).status == 400
 
 
+@in_each_mode
 def test_job_cannot_copy_the_object(server, bucket, user):
     objects = server.jobs.manifest([(bucket, "kms"), (bucket, "s3")])
     copy = {"S3PutObjectCopy": {"TargetResource": arn(server.bucket())}}
@@ -189,18 +233,25 @@ def test_deny_is_decided_by_key_and_context(server, bucket, elements, is_denied)
     assert Wire(server, keys).ask("GET", f"/{bucket}/context").status == (403 if is_denied else 200)
 
 
+@in_each_dialect
 def test_user_with_a_deny_cannot_replicate_such_objects(server, user):
     s3 = server.client(user)
     source = versioned_bucket(s3)
     copies = versioned_bucket(s3)
     put_rules(s3, source, rule(copies))
-    with_kms = rule(
-        copies,
-        SourceSelectionCriteria={"SseKmsEncryptedObjects": {"Status": "Enabled"}},
-        to={"EncryptionConfiguration": {"ReplicaKmsKeyID": "two"}},
-    )
     with denied():
-        put_rules(s3, source, with_kms)
+        put_rules(s3, source, kms_rule(copies))
+
+
+@in_each_dialect
+def test_replica_in_a_public_bucket_is_not_served_anonymously(server, bucket):
+    source = versioned_bucket(server.s3)
+    server.s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    put_rules(server.s3, source, kms_rule(bucket))
+    server.s3.put_object(Bucket=source, Key="replica", Body=TEXT, **MODES["kms"])
+    wait_until_sent(server, source)
+    assert server.read(bucket, "replica") == TEXT
+    assert Unsigned(server).ask("GET", f"/{bucket}/replica").status == 400
 
 
 def test_fork_does_not_evade_a_deny_for_the_objects_of_a_bucket(server, bucket, user):
@@ -212,3 +263,37 @@ def test_fork_does_not_evade_a_deny_for_the_objects_of_a_bucket(server, bucket, 
     _, keys = add_user(server, EVERYTHING, deny_decrypt(Condition=condition))
     assert fork(keys, f"{bucket}-a") == 403
     assert fork(user, f"{bucket}-b") == 200  # this deny also applies in the fork
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("way", ["served", "import", "replaced"])
+def test_object_that_a_gateway_finds_in_its_cloud_is_protected(server, tmp_path, way):
+    """Another program wrote it, or the gateway itself before it lost its metadata."""
+    cloud = server.bucket()
+    gateway = gateway_of(server, cloud, tmp_path)
+    prefix = "" if way == "served" else "photos/"
+    gateway.buckets = ()
+    gateway.settings["buckets"] = ["photos"]
+    if way == "served":
+        gateway.settings["storage"]["aws"]["as_bucket"] = "photos"
+    try:
+        gateway.start()
+        if way == "replaced":
+            gateway.s3.put_object(Bucket="photos", Key="kms", Body=b"plain")
+        gateway.stop()
+        for mode in ("kms", "s3"):
+            server.s3.put_object(Bucket=cloud, Key=prefix + mode, Body=TEXT, **MODES[mode])
+        if way == "import":
+            gateway.run("import")
+        gateway.start()
+        public = allow("s3:GetObject", "photos/*") | {"Principal": "*"}
+        gateway.s3.put_bucket_policy(Bucket="photos", Policy=policy(public))
+        _, keys = add_user(gateway, EVERYTHING, deny_decrypt(Resource=f"{ARN}one"))
+
+        assert Unsigned(gateway).ask("GET", "/photos/kms").status == 400
+        assert Wire(gateway, keys).ask("GET", "/photos/kms").status == 403
+        assert gateway.read("photos", "kms") == TEXT
+        if way != "replaced":
+            assert Unsigned(gateway).read("/photos/s3") == TEXT
+    finally:
+        gateway.kill()

@@ -151,6 +151,7 @@ async def test_default_of_cloud_keeps_feature_level(server: Server, write: Any) 
     server.upstream.encryption_of = lambda target: IN_CLOUD
     answer = await write(server, {})
     assert encryption_headers(answer) == {}
+    server.upstream.encryption_of = lambda target: UpstreamEncryption(algorithm="AES256")
     server.upstream.put("bucket", "key", b"changed")
     answer = await server.send("GET", "/bucket/key")
     assert encryption_headers(answer) == {}
@@ -272,3 +273,13 @@ async def test_update_of_unchanged_object_with_customer_key_keeps_its_row(server
 
     assert adopted
     assert (await server.row("key")).properties == row.properties
+
+
+async def test_update_of_unchanged_object_ignores_the_default_key_of_the_cloud(server: Server) -> None:
+    await put(server, {})
+    row = await server.row("key")
+    server.upstream.put("bucket", "key", b"data", encryption=IN_CLOUD)
+
+    await adopt(server.gateway.engines, "bucket/key", bucket=row.bucket, key="key", seq=row.seq)
+
+    assert (await server.row("key")).properties.attributes.encryption is None

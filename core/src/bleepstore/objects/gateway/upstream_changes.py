@@ -3,8 +3,8 @@
 The row keeps its owner, ACL, tags and storage class. Size, token, date, headers and user metadata are taken
 from the cloud, and so is the ETag. If the cloud has no ETag of S3's form, the MD5 of the bytes is computed.
 If the token shows that the bytes are the same as before, the row also keeps its ETag and checksum.
-A row with an encryption gets the encryption that the cloud reports now. Other rows get none, unless
-the object has SSE-C: it cannot be read without a key, so its token becomes the ETag.
+A row with an encryption gets the encryption that the cloud reports now. Other rows get it only in two cases.
+SSE-KMS restricts who may read the object. With SSE-C it cannot be read, so its token becomes the ETag.
 ``foreign_files`` has the rules for a watched backend.
 """
 
@@ -19,6 +19,7 @@ from urllib.parse import quote
 from bleepstore.metadata import Attributes, Checksum, Encryption, ObjectRecord
 from bleepstore.metadata.arrivals import arrival_of, with_arrival
 from bleepstore.metadata.commands import AdoptObject, Content
+from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.gateway.engines import Engines, etag_of_token
 from bleepstore.objects.gateway.upstream_body import known_checksum
@@ -84,7 +85,9 @@ async def adopt(
         row = await _row(engines, upstream, seq)
         has_same_bytes = row is not None and row.token == upstream.token and row.size == upstream.size
         row_of_same_bytes = row if has_same_bytes else None
-        encryption = _encryption(upstream, row, same_bytes=has_same_bytes)
+        encryption = None
+        if engines.metadata.encrypts:
+            encryption = _encryption(upstream, row, same_bytes=has_same_bytes)
         try:
             if row_of_same_bytes is not None:
                 etag = row_of_same_bytes.etag
@@ -151,7 +154,15 @@ def _encryption(upstream: UpstreamObject, row: ObjectRecord | None, *, same_byte
     recorded = None if row is None else row.properties.attributes.encryption
     if is_sse_c(upstream.encryption):
         return recorded if same_bytes else None
-    return None if recorded is None else for_row(upstream.encryption)
+    reported = for_row(upstream.encryption)
+    if recorded is not None:
+        return reported
+    if same_bytes and row is not None and row.properties.attributes.headers:
+        # A client wrote it without encryption, and the cloud applied its default. A row without headers
+        # comes from a scan that could only list the object.
+        return None
+    has_kms_key = reported is not None and reported.algorithm in (SSE_KMS, DSSE_KMS)
+    return reported if has_kms_key else None
 
 
 async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:

@@ -2,6 +2,7 @@
 
 A row records the report of the cloud, but only if its write requested an encryption. The clouds encrypt all
 objects by default. If rows recorded that, every write would raise the feature level of the store.
+``upstream_changes`` has the rules for the objects of other programs.
 """
 
 from __future__ import annotations
