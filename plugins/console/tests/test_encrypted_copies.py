@@ -1,5 +1,14 @@
 """The console shows the encryption of an object, and its copies keep it."""
 
+import io
+import zipfile
+
+import httpx
+import pytest
+
+from tests.access.iam.guarded_scene import add_user
+from tests.support.iam_policies import allow
+
 KMS = {"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "arn:aws:kms:us-east-1:000000000000:key/aws/s3"}
 
 
@@ -29,3 +38,40 @@ def test_restored_version_keeps_its_encryption(console, s3, bucket):
     s3.put_object(Bucket=bucket, Key="k", Body=b"newer")
     console.post(f"/buckets/{bucket}/versions", data={"key": "k", "version": version})
     assert encryption(s3, bucket, "k") == KMS
+
+
+@pytest.fixture
+def denied(server, sign_in, s3, bucket):
+    """The session of a user who may do everything, except decrypt the object ``k.csv``."""
+    s3.put_object(Bucket=bucket, Key="k.csv", Body=b"name\nsalaries\n", ContentType="text/csv", **KMS)
+    _, keys = add_user(server, allow("*"), {"Effect": "Deny", "Action": "kms:Decrypt", "Resource": "*"})
+    return sign_in(keys)
+
+
+@pytest.mark.parametrize(
+    ("path", "query"),
+    [
+        ("", {"object": "k.csv"}),
+        ("/file", {"key": "k.csv"}),
+        ("/query", {"key": "k.csv", "sql": "SELECT * FROM S3Object"}),
+    ],
+)
+def test_deny_of_decryption_hides_the_content(console, denied, bucket, path, query):
+    assert "salaries" in console.get(f"/buckets/{bucket}{path}", params=query).text
+    assert "salaries" not in denied.get(f"/buckets/{bucket}{path}", params=query).text
+
+
+def test_archive_names_the_object_that_a_deny_keeps_out(denied, bucket):
+    archive = zipfile.ZipFile(io.BytesIO(denied.get(f"/buckets/{bucket}/archive").content))
+    (notes,) = archive.namelist()
+    assert b"k.csv" in archive.read(notes)
+
+
+def test_link_has_the_deny_of_its_author_and_a_warning(console, denied, bucket):
+    request = {"data": {"key": "k.csv"}, "headers": {"Accept": "application/json"}}
+    working = console.post(f"/buckets/{bucket}/share", **request).json()
+    assert httpx.get(working["link"], trust_env=False).content.endswith(b"salaries\n")
+
+    refused = denied.post(f"/buckets/{bucket}/share", **request).json()
+    assert httpx.get(refused["link"], trust_env=False).status_code == 403
+    assert "does not work" in refused["warning"]

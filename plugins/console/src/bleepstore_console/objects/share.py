@@ -57,8 +57,10 @@ async def share(visitor: Visitor) -> Response:
 
 async def _read_problem(visitor: Visitor, key: str, version: str | None) -> str:
     """A warning if the visitor cannot read the object. A link has the permissions of its author."""
+    # Like a download, the checksum needs the KMS key of the object.
+    with_checksum = {"x-amz-checksum-mode": "ENABLED"}
     try:
-        await visitor.client.head_object(visitor.bucket, key, version or None)
+        await visitor.client.head_object(visitor.bucket, key, version or None, with_checksum)
     except ClientError as error:
         if error.code in SIGNED_OUT:
             raise
