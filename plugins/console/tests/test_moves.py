@@ -7,6 +7,9 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from tests.faults.status.test_known_damage import DATA, flip, written_file
+from tests.support.server import ServerProcess
+
 JSON = {"Accept": "application/json"}
 READ_WRITE = ("GetObject", "PutObject", "DeleteObject")
 
@@ -62,6 +65,13 @@ def other(s3):
     name = f"other-{uuid.uuid4().hex[:16]}"
     s3.create_bucket(Bucket=name)
     return name
+
+
+@pytest.fixture
+def own_server(tmp_path):
+    server = ServerProcess(tmp_path)
+    yield server.start()
+    server.kill()
 
 
 def test_new_folder_is_created_once(files):
@@ -185,6 +195,21 @@ def test_undo_restores_the_replaced_version(files, action):
     assert "Replaced 2 objects." in files.answer("replace")
     files.undo()
     assert files.contents() == before
+
+
+@pytest.mark.parametrize(("action", "is_other_bucket"), [("move", False), ("move", True), ("copy", False)])
+def test_damaged_source_replaces_no_object(own_server, sign_in, action, is_other_bucket):
+    server = own_server  # the shared server must have no problems
+    files = Files(sign_in(of=server), server.s3, server.bucket())
+    bucket = server.bucket() if is_other_bucket else files.bucket
+    server.s3.put_object(Bucket=bucket, Key="to/k", Body=b"intact")
+    flip(written_file(server, server.s3.put_object, Bucket=files.bucket, Key="k", Body=DATA))
+
+    files.send(action, f"//{bucket}/to/", key=["k"])
+
+    assert "1 object was not" in files.answer("replace")
+    assert "k" in server.keys(files.bucket)
+    assert server.read(bucket, "to/k") == b"intact"
 
 
 def test_search_results_with_one_name_do_not_replace_each_other(files):

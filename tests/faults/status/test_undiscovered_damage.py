@@ -17,6 +17,7 @@ from tests.faults.status.test_known_damage import (
     server,
 )
 from tests.support.encryption import refused
+from tests.support.jobs import REPORTS, arn
 from tests.support.status_client import problems
 
 __all__ = ["server"]
@@ -109,3 +110,26 @@ def test_undo_does_not_replace_an_object_with_damaged_bytes_of_a_snapshot(server
     assert result.returncode == 1
     assert json.loads(result.stdout)["lost"] == 1
     assert server.read("bucket", "key") == b"new"
+
+
+def test_mv_does_not_replace_an_object_with_a_damaged_source(server):
+    flip(put(server, "source"))
+
+    result = command(server, "mv", "--overwrite", "s3://bucket/source", "s3://bucket/target")
+
+    assert result.returncode == 2
+    assert "damaged" in result.stderr
+    assert server.keys("bucket") == ["source", "target"]
+    assert server.read("bucket", "target") == b"intact"
+
+
+def test_job_does_not_replace_an_object_with_a_damaged_source(server):
+    flip(put(server, "source"))
+    server.s3.create_bucket(Bucket=REPORTS)
+    operation = {"S3PutObjectCopy": {"TargetResource": arn("bucket"), "TargetKeyPrefix": "copies"}}
+    server.s3.put_object(Bucket="bucket", Key="copies/source", Body=b"intact")
+
+    outcomes = server.jobs.outcomes(operation, server.jobs.manifest([("bucket", "source")]))
+
+    assert outcomes == {"source": "InternalError"}
+    assert server.read("bucket", "copies/source") == b"intact"

@@ -1,4 +1,4 @@
-"""The age of a file that was imported or moved into a served folder starts at its arrival."""
+"""The age of a file that was imported, or moved into a served folder or a cloud, starts at its arrival."""
 
 import os
 import time
@@ -11,6 +11,7 @@ from tests.modes.folders.folder_server import folder_server, share_of, write
 from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run, run_release
+from tests.support.encryption import refused
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
@@ -246,3 +247,62 @@ def test_imported_replica_keeps_its_age(source, store):
     import_from(source, store, "plain", "--replica")
     set_rule(store.start(), "plain", {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 400}})
     assert days_left(store, "plain", "old") in (34, 35)
+
+
+@pytest.fixture
+def gateway(source, store):
+    """A gateway that is not started, in front of a new bucket of ``source``."""
+    section = {"endpoint_url": source.url, "bucket": source.bucket(), "region": source.region}
+    store.settings = {"storage": {"backend": "aws", "aws": section}}
+    return store
+
+
+def put_old_object(source, gateway, name):
+    """Another program writes into the cloud of a gateway. Then all objects there become a year older."""
+    cloud = gateway.settings["storage"]["aws"]["bucket"]
+    source.s3.put_object(Bucket=cloud, Key=name, Body=b"theirs")
+    call(source, "POST", "buckets", cloud, "age", content={"days": 365})
+
+
+@pytest.mark.system
+def test_file_imported_into_gateway_is_kept(gateway, tmp_path):
+    old_file(tmp_path / "tree/photos/old")
+    gateway.run("import", then=[tmp_path / "tree"])
+    gateway.run("rescan", then=["--fix"])
+    apply_rule(gateway.start(), "photos")
+    assert days_left(gateway, "photos", "old") in (29, 30)
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("finder", ["import", "rescan", "read"])
+def test_object_that_gateway_finds_in_its_cloud_is_kept(source, gateway, finder):
+    bucket = gateway.start().bucket()
+    if finder == "read":  # a request notices only that a known object was replaced
+        gateway.s3.put_object(Bucket=bucket, Key="old", Body=b"ours")
+    gateway.stop()
+    put_old_object(source, gateway, f"{bucket}/old")
+    if finder == "import":
+        gateway.run("import")
+    elif finder == "rescan":
+        gateway.run("rescan", then=["--fix"], status=1)
+    assert gateway.start().read(bucket, "old") == b"theirs"
+    apply_rule(gateway, bucket)
+    modified = gateway.s3.head_object(Bucket=bucket, Key="old")["LastModified"]
+    assert (datetime.now(UTC) - modified).days > 360
+    assert days_left(gateway, bucket, "old") in (29, 30)
+
+
+@pytest.mark.system
+def test_served_bucket_gets_no_rule_that_depends_on_age(source, gateway):
+    put_old_object(source, gateway, "old")
+    gateway.settings["storage"]["aws"]["as_bucket"] = "ruled"
+    gateway.start()
+    with refused(403, "AccessDenied"):
+        set_rule(gateway, "ruled")
+    transition = {"Status": "Enabled", "Filter": {}, "Transitions": ALL_ACTIONS["Transitions"]}
+    with refused(501, "NotImplemented"):
+        set_rule(gateway, "ruled", transition)
+    gateway.run("import", then=["s3://ruled", "--endpoint", source.url, "--settings"], status=1)
+    with refused(404, "NoSuchLifecycleConfiguration"):
+        gateway.s3.get_bucket_lifecycle_configuration(Bucket="ruled")
+    assert gateway.read("ruled", "old") == b"theirs"
