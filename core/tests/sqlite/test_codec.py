@@ -31,6 +31,7 @@ from bleepstore.metadata import (
     watch_commands,
     write_times,
 )
+from bleepstore.metadata.arrivals import ARRIVAL_HEADER, with_arrival
 from bleepstore.metadata.codec import _RECORDS, Undecodable, decode, decode_command, encode
 from bleepstore.metadata.commands import (
     Attributes,
@@ -377,6 +378,13 @@ def test_mapping_proxy_and_enum_are_packed_as_plain_values() -> None:
     unpacked = unpack(pack(attributes))
     assert unpacked == Attributes(headers={"content-type": "text/plain"}, storage_class="GLACIER")
     assert type(unpacked.storage_class) is str
+
+
+def test_arrival_is_encoded_and_packed_as_a_header() -> None:
+    attributes = with_arrival(Attributes(), 1000)
+    stored = Attributes(headers={ARRIVAL_HEADER: "1000"})
+    assert decode(encode(attributes)) == stored
+    assert unpack(pack(attributes)) == stored
 
 
 @pytest.mark.parametrize("data", [b"", b"??", pack(Attributes())[:-1]])

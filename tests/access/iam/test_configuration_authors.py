@@ -90,6 +90,15 @@ def test_replication_needs_an_allow_for_all_keys_and_versions(server, buckets, r
         replicate(server.client(keys), *buckets, "team/")
 
 
+@pytest.mark.parametrize(
+    "action", ["s3:ReplicateObjectAnnotation", "s3:GetObjectVersionAnnotationForReplication"]
+)
+def test_replication_is_refused_if_its_author_may_not_replicate_annotations(server, buckets, action):
+    s3 = client(server, allow("s3:*"), deny(action))
+    with refused(403, "AccessDenied", action):
+        replicate(s3, *buckets, "")
+
+
 def test_deny_of_all_other_resources_refuses_only_wider_rules(server, buckets):
     own = [f"arn:aws:s3:::{bucket}{keys}" for bucket in buckets for keys in ("", "/team/*")]
     s3 = client(server, allow("s3:*"), {"Effect": "Deny", "Action": "s3:*", "NotResource": own})

@@ -151,11 +151,12 @@ def test_denied_tags_do_not_reach_an_existing_copy(buckets):
     assert buckets.owner.get_object_tagging(Bucket=buckets.copy, Key="secret")["TagSet"] == []
 
 
-def test_denied_annotations_do_not_reach_an_existing_copy(buckets):
+@pytest.mark.parametrize("action", ["s3:GetObjectAnnotation", "s3:GetObjectVersionAnnotationForReplication"])
+def test_denied_annotations_do_not_reach_an_existing_copy(buckets, action):
     buckets.replicate()
     buckets.owner.put_object(Bucket=buckets.source, Key="secret")
     buckets.settle()
-    buckets.deny("s3:GetObjectAnnotation")
+    buckets.deny(action)
 
     buckets.owner.put_object_annotation(
         Bucket=buckets.source, Key="secret", AnnotationName="pin", AnnotationPayload=b"1234"
