@@ -1,6 +1,7 @@
 """A source whose damage no read or scrub has found replaces no object that would be lost."""
 
 import json
+import subprocess
 
 import pytest
 
@@ -16,9 +17,13 @@ from tests.faults.status.test_known_damage import (
     rename,
     server,
 )
+from tests.smoke.test_smoke import aws_cli
+from tests.support.accounts import FIRST
 from tests.support.encryption import refused
 from tests.support.jobs import REPORTS, arn
+from tests.support.shell import environment
 from tests.support.status_client import problems
+from tests.support.waiting import PATIENCE
 
 __all__ = ["server"]
 
@@ -133,3 +138,24 @@ def test_job_does_not_replace_an_object_with_a_damaged_source(server):
 
     assert outcomes == {"source": "InternalError"}
     assert server.read("bucket", "copies/source") == b"intact"
+
+
+@pytest.mark.system
+def test_aws_cli_does_not_replace_an_object_with_a_damaged_source(server):
+    variables = environment() | {
+        "AWS_ACCESS_KEY_ID": FIRST.access_key,
+        "AWS_SECRET_ACCESS_KEY": FIRST.secret_key,
+        "AWS_EC2_METADATA_DISABLED": "true",
+        "AWS_MAX_ATTEMPTS": "1",
+    }
+    with aws_cli() as cli:
+        for words in (["cp", "--recursive"], ["mv", "--recursive"], ["sync"]):
+            folder = words[0]  # each command needs damage that no read has found
+            flip(put(server, f"{folder}/target"))
+
+            line = [cli, "--endpoint-url", server.url, "s3", *words, f"s3://bucket/{folder}/", "s3://bucket/"]
+            result = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=PATIENCE)
+
+            assert "InternalError" in result.stderr
+            assert f"{folder}/target" in server.keys("bucket")
+            assert server.read("bucket", "target") == b"intact"
