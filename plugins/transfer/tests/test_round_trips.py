@@ -22,7 +22,7 @@ from hypothesis import strategies as st
 from tests.support.runs.chance import rounds
 
 pytestmark = pytest.mark.system  # for minutes
-OPTIONS = Namespace(overwrite=True, verify=False, dry_run=False)
+OPTIONS = Namespace(overwrite=True, verify=False, dry_run=False, settings_too=False)
 
 
 @dataclass(frozen=True)

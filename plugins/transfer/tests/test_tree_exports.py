@@ -57,7 +57,9 @@ async def put(services, bucket: str, key: str, data: bytes, **more) -> None:
             raise AssertionError(text)
 
     report = Report(Silent(), False)
-    importer = Importer(services, Given(), report, Namespace(overwrite=True, verify=False, dry_run=False))
+    importer = Importer(
+        services, Given(), report, Namespace(overwrite=True, verify=False, dry_run=False, settings_too=False)
+    )
     found = await find_bucket(services, bucket, make=True)
     await importer.import_item(
         found,

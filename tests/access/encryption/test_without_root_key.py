@@ -1,5 +1,7 @@
 """A server without a root key confirms no encryption that a copy of its data directory would undo."""
 
+import json
+
 import boto3
 import httpx
 import pytest
@@ -141,6 +143,49 @@ def test_import_without_the_servers_configuration_sets_no_default_encryption(ser
     assert "bleepstore key create" in output
     with refused(404, "ServerSideEncryptionConfigurationNotFoundError"):
         server.s3.get_bucket_encryption(Bucket="vault")
+
+
+@pytest.mark.parametrize("has_root_key", [True, False])
+@pytest.mark.parametrize("options", [[], ["--replica"]])
+def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path, has_root_key, options):
+    source = start()
+    bucket = source.bucket("public", versions=bool(options))
+    source.s3.put_object(Bucket=bucket, Key="secret", Body=b"secret", **MODES["kms"])
+    allow = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": f"arn:aws:s3:::{bucket}/*",
+    }
+    source.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [allow]}))
+    encryption = {"root_key_file": str(key_file(tmp_path / "root.key"))} if has_root_key else {}
+    store = encrypting_server(tmp_path / "store", encryption=encryption)
+    store.accounts = [OPERATOR]
+    command = (
+        "import",
+        store.data,
+        f"s3://{bucket}",
+        "--endpoint",
+        source.url,
+        "--settings",
+        "--verify",
+        *options,
+    )
+    keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
+
+    for _ in range(2):
+        output = run(*command, "--config", store.configure(), status=0 if has_root_key else 1, environ=keys)
+
+    try:
+        store.start()
+        assert httpx.get(f"{store.url}/{bucket}/public").status_code == 200
+        assert httpx.get(f"{store.url}/{bucket}/secret").status_code >= 400
+        if has_root_key:
+            assert store.read(bucket, "secret") == b"secret"
+        else:
+            assert "bleepstore key create" in output
+    finally:
+        store.kill()
 
 
 def test_bucket_from_a_backup_gets_no_default_encryption(start, tmp_path):

@@ -11,6 +11,7 @@ from bleepstore.errors import S3Error
 from bleepstore.http.object_headers import META, stored_encoding, user_metadata
 from bleepstore.metadata import Checksum, Lock
 from bleepstore.metadata.default_retention import MODES
+from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
 from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.tags import object_tags
@@ -144,7 +145,13 @@ class EndpointSource(Source):
             raise ObjectFault(f"its metadata cannot be stored: {reason}") from error
         tags = await self._tags(at) if answer.get("TagCount") else None
         known = _ETAG.fullmatch(item.etag) and not is_opaque(answer)
-        return Opened(attributes=attributes, tags=tags, etag=item.etag if known else "", lock=_lock(answer))
+        return Opened(
+            attributes=attributes,
+            tags=tags,
+            etag=item.etag if known else "",
+            lock=_lock(answer),
+            has_kms_key=answer.get("ServerSideEncryption") in (SSE_KMS, DSSE_KMS),
+        )
 
     async def _tags(self, at: dict[str, str]) -> bytes | None:
         try:

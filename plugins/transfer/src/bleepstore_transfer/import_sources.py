@@ -63,6 +63,8 @@ class Opened:
     lock: Lock | None = None
     has_class: bool = True
     """An ordinary file has no storage class, and gets the default of its bucket."""
+    has_kms_key: bool = False
+    """Whether the source has it with SSE-KMS, which restricts its readers."""
 
 
 def _is_sendable(value: str) -> bool:

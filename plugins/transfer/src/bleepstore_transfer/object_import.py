@@ -26,9 +26,11 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.arrivals import with_arrival
 from bleepstore.metadata.commands import CommitObject, Condition
+from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_KMS, Encryption
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import RecordWriteTimes
+from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
@@ -86,6 +88,7 @@ class Importer:
         self._overwrite: bool = options.overwrite
         self._verify: bool = options.verify
         self._dry_run: bool = options.dry_run
+        self._copies_policies: bool = options.settings_too
         gateway = gateway_of(services)
         self._dated_upstream = gateway is not None and gateway.storage.repeats_tokens
         self._backend = CircuitBreaker()
@@ -204,6 +207,9 @@ class Importer:
         attributes = opened.attributes
         if not opened.has_class:
             attributes = replace(attributes, storage_class=bucket.default_storage_class)
+        # Otherwise the copied policy would give it to readers whom the source refuses, such as the public.
+        if opened.has_kms_key and self._copies_policies and not await self._defaults_to_kms(bucket):
+            attributes = replace(attributes, encryption=Encryption(SSE_KMS))
         received = await services.objects.receive(
             ItemBody(item, opened, pieces, self._report.progress),
             NewObject(bucket, item.key, attributes),
@@ -238,6 +244,10 @@ class Importer:
                 replica=replica,
             )
         )
+
+    async def _defaults_to_kms(self, bucket: BucketRecord) -> bool:
+        document = await self._services.metadata.bucket_document(bucket.id, ENCRYPTION)
+        return EncryptionRule.load(document).algorithm in (SSE_KMS, DSSE_KMS)
 
     async def _record_write_times(self) -> None:
         """Ask a cluster once to record the times that undo needs. It refuses if a node lacks the level."""
