@@ -85,3 +85,12 @@ def test_error_of_key_service_keeps_its_code_and_hides_the_identity(
         assert fault.code == code
         assert fault.__notes__ == [message]
         assert "user/gateway" not in str(fault)
+
+
+def test_refusal_of_the_service_is_quoted_as_its_answer() -> None:
+    message = "This server has no root key. Set encryption.root_key_file."
+    error = {"Code": "NotImplemented", "Message": message}
+    with pytest.raises(EncryptionRefused) as caught, translated("bucket/key"):
+        raise ClientError({"Error": error, "ResponseMetadata": {"HTTPStatusCode": 501}}, "PutObject")
+    assert str(caught.value).startswith("The storage service behind this server")
+    assert f'"{message}"' in str(caught.value)

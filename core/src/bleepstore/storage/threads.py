@@ -67,10 +67,12 @@ def encryption_refused(code: str, status: int, cause: str) -> EncryptionRefused:
 
     The text of a 403 may name the account of this server, so clients do not get it.
     """
-    reason = "this server has no permission to use the key" if status in ACCESS_STATUSES else cause
-    fault = EncryptionRefused(
-        f"The storage service rejected the encryption: {reason}", code=code, status=status
-    )
+    if status in ACCESS_STATUSES:
+        message = "The storage service rejected the encryption: this server has no permission to use the key"
+    else:
+        # The text is quoted, because "this server" in it means the service.
+        message = f'The storage service behind this server rejected the encryption, and answered: "{cause}"'
+    fault = EncryptionRefused(message, code=code, status=status)
     fault.add_note(cause)
     return fault
 
