@@ -2115,6 +2115,8 @@ components:
             unwrapped_data_keys:
               type: integer
               description: Data keys that anyone with the data directory can use.
+            refused_algorithms:
+              $ref: "#/components/schemas/RefusedAlgorithms"
             fault:
               type: string
               description: The reason if the root key cannot be used.
@@ -2171,6 +2173,10 @@ components:
               server_errors: {type: integer, description: Replies with a status from 500 to 599.}
               received_bytes: {type: integer}
               sent_bytes: {type: integer}
+    RefusedAlgorithms:
+      type: array
+      description: The kinds of encryption that get 501, because the server has no root key.
+      items: {enum: [AES256, "aws:kms"]}
     Encryption:
       type: object
       required: [node, root_key, root_key_name, kms, encrypts_all, encrypted_at_rest, data_keys, unwrapped_data_keys, series, check]
@@ -2187,6 +2193,8 @@ components:
         kms: {type: string, description: Name of the key provider.}
         encrypts_all: {type: boolean, description: Whether all new objects are encrypted.}
         encrypted_at_rest: {type: boolean, description: The setting storage.encrypted_at_rest.}
+        refused_algorithms:
+          $ref: "#/components/schemas/RefusedAlgorithms"
         data_keys: {type: integer}
         unwrapped_data_keys: {type: integer, description: Data keys that anyone with the data directory can use.}
         series:

@@ -173,3 +173,9 @@ def test_address_that_the_proxy_adds_in_a_second_header_line_counts(proxied):
 
     replies = [sign_in(f"10.0.0.{n}") for n in range(MAX_FAILURES + 1)]
     assert replies[-1].status_code == 429
+
+
+@pytest.mark.parametrize(("address", "is_offered"), [("10.0.0.1", True), ("8.8.8.8", False)])
+def test_one_click_sign_in_is_offered_only_to_private_networks(proxied, address, is_offered):
+    page = httpx.get(f"{proxied.console}/sign-in", headers={"X-Forwarded-For": address})
+    assert ("Open the console" in page.text) == is_offered

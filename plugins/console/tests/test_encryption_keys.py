@@ -1,11 +1,13 @@
 """The page of the encryption keys, and its calls."""
 
+import json
 import re
 import socket
 from collections import Counter
 
 import pytest
 
+from tests.support.accounts import Account
 from tests.support.commands import run
 from tests.support.encryption import MODES, encrypting_server, key_file
 from tests.support.status_client import call
@@ -117,3 +119,49 @@ def test_count_in_parts_has_each_version_once(store, sign_in):
     assert "Not encrypted yet 1 " in page
     assert "Staying unencrypted 1" in page
     assert "Continue counting" not in page
+
+
+def test_pages_without_root_key_say_that_encryption_is_refused(store, sign_in):
+    store.accounts = [Account("own-root", "own-root-secret")]
+    store.start().s3.create_bucket(Bucket="vault")
+    console = sign_in(store.accounts[0], of=store)
+
+    assert "refused if they ask for SSE-S3 or SSE-KMS" in words(console)
+    assert "refuses uploads that ask for SSE-S3 or SSE-KMS" in console.get("/buckets/vault/settings").text
+    tab = console.get("/buckets/vault/settings/encryption").text
+    assert "refuses requests for SSE-S3 or SSE-KMS" in tab
+    assert "next to the objects" not in tab
+
+
+def test_tab_with_default_credentials_says_that_keys_are_not_protected(store, sign_in):
+    store.start().s3.create_bucket(Bucket="vault")
+    tab = sign_in(of=store).get("/buckets/vault/settings/encryption").text
+    assert "next to the objects" in tab
+    assert "refuses" not in tab
+
+
+def test_panel_of_public_object_with_sse_kms_rules_out_anonymous_clients(store, sign_in):
+    store.start().s3.create_bucket(Bucket="vault")
+    store.s3.put_object(Bucket="vault", Key="a", Body=b"text", ACL="public-read", **MODES["kms"])
+    panel = sign_in(of=store).get("/buckets/vault", params={"object": "a"}).text
+    assert "Anonymous clients cannot read it" in panel
+    assert "may be public" not in panel
+
+
+def test_panel_names_the_deny_of_decryption(store, sign_in):
+    store.start().s3.create_bucket(Bucket="vault")
+    store.s3.put_object(Bucket="vault", Key="a", Body=b"text", **MODES["kms"])
+    statements = [
+        {"Effect": "Allow", "Action": "s3:*", "Resource": "*"},
+        {"Effect": "Deny", "Action": "kms:Decrypt", "Resource": "*"},
+    ]
+    policy = json.dumps({"Version": "2012-10-17", "Statement": statements})
+    iam = store.client(service="iam", https=False)
+    iam.create_user(UserName="ann")
+    iam.put_user_policy(UserName="ann", PolicyName="all", PolicyDocument=policy)
+    key = iam.create_access_key(UserName="ann")["AccessKey"]
+
+    console = sign_in(Account(key["AccessKeyId"], key["SecretAccessKey"]), of=store)
+    panel = console.get("/buckets/vault", params={"object": "a"}).text
+    assert "You may not read a." in panel
+    assert "denies kms:Decrypt" in panel

@@ -12,7 +12,7 @@ from typing import Literal
 
 from bleepstore.errors import S3Error
 from bleepstore.metadata import BucketRecord, MetadataDamaged, MetadataEngine, MetadataUnavailable
-from bleepstore.metadata.encryption import ENCRYPTION, SSE_C, SSE_S3
+from bleepstore.metadata.encryption import ENCRYPTION, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.metadata.iam_cache import IamCache
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.objects.encryption.root_keys import LOCAL
@@ -53,12 +53,19 @@ class RootKeyRequirement:
 
     async def check(self, algorithm: str) -> None:
         """Check that a new request or rule may use this encryption. Raises S3Error NotImplemented."""
-        if self.applies and self._needs_missing_key(algorithm) and await self._current_state() == "unused":
+        if await self._refuses(algorithm):
             message = (
                 f"This server has no root key, so {algorithm} would not protect objects from anyone who has "
                 f"a copy of its data directory. {CREATE_ROOT_KEY}"
             )
             raise S3Error("NotImplemented", message, Header="x-amz-server-side-encryption")
+
+    async def refused_algorithms(self) -> list[str]:
+        """Which of SSE-S3 and SSE-KMS :meth:`check` refuses now."""
+        return [algorithm for algorithm in (SSE_S3, SSE_KMS) if await self._refuses(algorithm)]
+
+    async def _refuses(self, algorithm: str) -> bool:
+        return self.applies and self._needs_missing_key(algorithm) and await self._current_state() == "unused"
 
     async def is_exposed(self) -> bool:
         """Whether the store confirms encryption although it lacks the root key that it requires."""

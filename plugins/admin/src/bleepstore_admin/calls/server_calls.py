@@ -72,6 +72,7 @@ async def _encryption(services: Services) -> Json | None:
     try:
         keys = await services.metadata.data_keys()
         state |= {"data_keys": len(keys), "unwrapped_data_keys": sum(not key.provider for key in keys)}
+        state["refused_algorithms"] = await keyring.requirement.refused_algorithms()
         await keyring.check()
     except (MetadataBusy, MetadataUnavailable, StorageFault) as fault:
         state["fault"] = str(fault) or type(fault).__name__

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from bleepstore.client import ClientError
+from bleepstore.client import Client, ClientError
 
 from bleepstore_console.allowance import gather
 from bleepstore_console.objects.csv_choices import DELIMITERS, ENCODINGS, FIELDS, CsvChoices
@@ -48,6 +48,16 @@ def panel_address(visitor: Visitor, bucket: str, below: str = "", **changes: str
     return f"{path}?{urlencode(given, quote_via=quote, safe='/')}" if given else path
 
 
+async def _why_refused(client: Client, bucket: str, key: str, version: str | None) -> str:
+    """The server's reason for refusing a download, if it gives one. The reply to a HEAD has no message."""
+    try:
+        async with await client.get_object(bucket, key, version, {"range": "bytes=0-0"}):
+            return ""
+    except ClientError as error:
+        has_reason = error.status == 403 and error.message.rstrip(".") != "Access Denied"
+        return error.message if has_reason else ""
+
+
 async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[str, Any]:
     """The values of the panel; without a key it is closed. An older version is shown if the URL names it."""
     if not key:
@@ -58,7 +68,8 @@ async def object_panel(visitor: Visitor, bucket: str, key: str | None) -> dict[s
         found = await client.head_object(bucket, key, version, {"x-amz-checksum-mode": "ENABLED"})
     except ClientError as error:
         if error.status == 403:
-            return {"object": None, "notice": f"You may not read {key}."}
+            reason = await _why_refused(client, bucket, key, version)
+            return {"object": None, "notice": f"You may not read {key}. {reason}".rstrip()}
         if error.status == 400 and not version:  # the reply to a HEAD has no error code
             return {"object": None, "notice": f"{key} cannot be shown: only its client has its key (SSE-C)."}
         if error.status in (404, 405):  # 405 is the answer for a delete marker

@@ -20,6 +20,7 @@ from bleepstore_console.sections.policy_grants import Extent
 
 PUBLIC = "Anyone who has its address can read it"
 PRIVATE = "Users with permission, and anyone with a share link."
+NOT_ANONYMOUS = "Anonymous clients cannot read it, because it is encrypted with SSE-KMS."
 UNKNOWN = "Unknown: its ACL or the bucket's policy could not be read."
 REFUSED = "Unknown: you need permission to read its ACL and the bucket's policy."
 
@@ -44,6 +45,8 @@ async def who_can_read(client: Client, bucket: str, head: Object, version: str |
         source = " and ".join(sources)
         if await _is_public(client, bucket, key, version):
             return f"{PUBLIC}: {source} {'allow' if len(sources) > 1 else 'allows'} that."
+        if head.headers.get("x-amz-server-side-encryption", "").startswith("aws:kms"):
+            return f"{NOT_ANONYMOUS} Through {source}, anyone with a key for this server may be able to."
         return f"It may be public through {source}, although an anonymous test request was refused."
     if not is_known:
         if await _is_public(client, bucket, key, version):

@@ -5,6 +5,7 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketEncrypti
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 from xml.etree.ElementTree import Element
 
@@ -42,6 +43,8 @@ class ServerKeys(NamedTuple):
     """Why the keys cannot be used now."""
     kms_keys: list[str]
     """The names in the configuration. The provider can have others."""
+    refused: str
+    """The kinds of encryption that the server refuses for lack of a root key, in words."""
 
 
 class Encryption(NamedTuple):
@@ -62,6 +65,10 @@ class Encryption(NamedTuple):
         if self.keys is None or not self.kms_key or "*" in self.keys.kms_keys:
             return False
         return not any(f"/{self.kms_key}".endswith(f"/{name}") for name in self.keys.kms_keys)
+
+
+def algorithm_names(algorithms: Iterable[str]) -> str:
+    return " or ".join(NAMES[algorithm] for algorithm in algorithms)
 
 
 async def read(client: Client, bucket: str) -> Encryption:
@@ -100,6 +107,9 @@ async def _describe_default(client: Client, state: Encryption, store: StoreFacts
         return PresentValue("unavailable", "Left to the storage", [note])
     if not algorithm and keys is None:
         return PresentValue("off", "No default", ["Whether the storage encrypts objects anyway is unknown."])
+    if not algorithm and keys is not None and keys.refused:
+        note = f"The server has no root key, so it refuses uploads that ask for {keys.refused}."
+        return PresentValue("off", "Off", [note])
     if not algorithm:
         return PresentValue("off", "Off", ["New objects are encrypted only if the client requests it."])
     notes = [f"The key is {state.kms_key}."] if state.kms_key else []
@@ -177,5 +187,6 @@ async def _server_keys(client: Client) -> ServerKeys | None:
             is_disk_encrypted,
             state.get("fault", ""),
             names,
+            algorithm_names(state.get("refused_algorithms", ())),
         )
     return None

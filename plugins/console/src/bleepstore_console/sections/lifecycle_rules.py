@@ -232,7 +232,7 @@ def _actions(rule: Element) -> list[str]:
     """What a rule does, in words."""
     actions = []
     for path, words in (
-        ("Expiration/Days", "deletes objects {} days after their last change"),
+        ("Expiration/Days", "deletes objects {} days after their arrival"),
         ("Expiration/Date", "deletes objects, even new ones, from {} on"),
         ("NoncurrentVersionExpiration/NoncurrentDays", "removes older versions after {} days"),
         ("NoncurrentVersionExpiration/NewerNoncurrentVersions", "keeps the newest {} older versions"),

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from starlette.responses import RedirectResponse, Response
 
 from bleepstore_console.client_calls import suppress_error
+from bleepstore_console.sections.default_encryption import algorithm_names
 from bleepstore_console.server.verdict import Verdict
 from bleepstore_console.visitor import Visitor, screen
 
@@ -54,6 +55,8 @@ def _new_objects(keys: Mapping[str, Any]) -> str:
         return "are all encrypted"
     if keys["encrypted_at_rest"]:
         return "are encrypted by the server only with SSE-KMS or SSE-C"
+    if refused := keys.get("refused_algorithms"):
+        return f"are refused if they ask for {algorithm_names(refused)}, because there is no root key"
     return "are encrypted only if the request or the bucket asks for it"
 
 

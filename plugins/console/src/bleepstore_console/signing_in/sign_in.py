@@ -44,9 +44,13 @@ def page(request: Request, message: str = "", status: int = 200, access_key: str
         message=message,
         access_key=access_key,
         next=following(request.query_params.get("next", "/")),
-        default=server.default_keys() is not None,
+        default=server.default_keys() is not None and _is_private(request),
     )
     return HTMLResponse(text, status)
+
+
+def _is_private(request: Request) -> bool:
+    return is_from_private_network(peer_of(request), proxy_headers(request))
 
 
 async def show(request: Request) -> Response:
@@ -68,7 +72,7 @@ async def sign_in(request: Request) -> Response:
     keys = server.default_keys() if "default" in form else (access_key, Secret(secret_key.strip()))
     if keys is None or not all(keys):
         return page(request, "Enter both keys.", 400, access_key)
-    if are_default_keys(*keys) and not is_from_private_network(peer_of(request), proxy_headers(request)):
+    if are_default_keys(*keys) and not _is_private(request):
         # The 403 of the server would look like a missing permission, which does not stop a sign-in.
         return page(request, ONLY_PRIVATE_NETWORKS, 403, access_key)
     attempt = server.address(request), keys[0]

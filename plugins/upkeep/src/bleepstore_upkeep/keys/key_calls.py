@@ -46,6 +46,7 @@ async def get_encryption(call: Call) -> Json:
         "kms": settings.kms,
         "encrypts_all": call.services.objects.encrypts_all,
         "encrypted_at_rest": call.services.settings.storage.encrypted_at_rest,
+        "refused_algorithms": await keyring.requirement.refused_algorithms(),
         "data_keys": len(keys),
         "unwrapped_data_keys": sum(not key.provider for key in keys),
         "series": [
