@@ -55,8 +55,18 @@ def test_remedy_of_status_after_a_restore_takes_the_backups_over(aging, how, is_
     )
     (problem,) = node.problems
     assert printed(problem.remedy, "--take-over") == printed(error, "--take-over")
-    aging.command(*printed(problem.remedy, "restore"))
+    assert "bleepstore restore" not in problem.remedy
+    assert "`" not in problem.text
     aging.command(*printed(problem.remedy, "--take-over"))
+
+
+@pytest.mark.ci
+def test_store_from_an_older_backup_is_told_how_to_restore_the_newest(aging):
+    new = aging.restore()
+    aging.later(1)
+    _, error = aging.command("backup", new, aging.url, "--key-file", aging.key, status=2)
+    assert "may have newer data" in error
+    aging.command(*printed(error, "restore"))
 
 
 @pytest.mark.ci

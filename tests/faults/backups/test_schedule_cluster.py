@@ -1,11 +1,16 @@
 """In a cluster, one node makes the backups."""
 
+import re
+import shutil
+
 import pytest
 from bleepstore.backups.recorded_runs import recorded_runs
 
+from tests.faults.backups.printed import printed
 from tests.faults.backups.saved_store import SavedStore
 from tests.faults.backups.scheduled import runs_of, section_of, seq_of, target_of
 from tests.support.cluster.cluster_nodes import running
+from tests.support.commands import run
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.status_client import call, problems, status, wait_for_problem
@@ -80,3 +85,31 @@ def test_node_of_the_last_release_shows_backups_and_failures(tmp_path):
         assert len(problems(new[0], "backup-failed")) == 1
     (store.folder / "unmounted").rename(store.target)
     assert store.objects(store.restore()) == objects
+
+
+def test_status_and_restore_give_the_steps_for_a_lost_cluster(tmp_path):
+    store = SavedStore(tmp_path / "store")
+    with running(tmp_path, None, backup=section_of(store)) as nodes:
+        nodes[0].s3.create_bucket(Bucket="photos")
+        nodes[0].s3.put_object(Bucket="photos", Key="cat", Body=b"cat")
+        node_with_backup(nodes)
+    for node in nodes:
+        shutil.rmtree(node.data)
+    with running(tmp_path, None, backup=section_of(store)) as nodes:
+        remedy = wait_for_problem(nodes[0], "backup-failed")["remedy"]
+    assert "stop all nodes" in remedy
+    assert "data_dir" not in remedy
+    assert "cluster.dsn" not in remedy
+
+    for node in nodes:
+        shutil.rmtree(node.data)
+    output = run(*printed(remedy, "restore"))
+    assert "Start this node" in output
+    assert re.search("bleepstore serve .* --config FILE", output)
+    assert "Start the server:" not in output
+
+    with running(tmp_path, None, backup=section_of(store)) as nodes:
+        assert nodes[1].read("photos", "cat") == b"cat"
+        remedy = wait_for_problem(nodes[0], "backup-failed")["remedy"]
+        assert "bleepstore restore" not in remedy
+        run(*printed(remedy, "--take-over"))

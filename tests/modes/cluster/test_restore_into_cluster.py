@@ -67,7 +67,9 @@ def test_jobs_wait_and_numbers_rise_after_restore_export_and_leave(tmp_path: Pat
         client(node).delete_object(Bucket=bucket, Key="a")
         output = run("backup", data, tmp_path / "second", "--config", node.configure())
         _, *words = shlex.split(re.search("To get it back: (.*)", output)[1])
-        assert "1 object" in run(*(tmp_path / "before" if word == "NEW" else word for word in words))
+        output = run(*(tmp_path / "before" if word == "NEW" else word for word in words))
+        assert "1 object" in output
+        assert "Start this node" in output
 
         code, text = cluster(node, "export", str(tmp_path / "exported"))
         assert code == 0, text

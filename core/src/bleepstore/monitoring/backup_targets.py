@@ -223,13 +223,17 @@ def own_remedy(run: BackupRun) -> str:
 
 def take_over_remedy(run: BackupRun) -> str:
     """The advice in the failure of a run that only ``--take-over`` can repeat. Empty for other failures."""
-    advice = re.search(r"\. ((?:To restore|Mount it|Check the URL)\b.*--take-over[^`]*`)", run.failure)
+    advice = re.search(
+        r"\. ((?:To restore|If the original|Mount it|Check the URL)\b.*--take-over[^`]*`)", run.failure
+    )
     return f"{advice[1]}." if advice else ""
 
 
 def without_own_remedy(run: BackupRun) -> str:
-    """The failure without the advice for a replacement, and without its final period."""
-    return run.failure.partition(f" {REPLACEMENT}")[0].rstrip(".")
+    """The failure without the advice of :func:`own_remedy`, and without its final period."""
+    advice = REPLACEMENT if REPLACEMENT in run.failure else take_over_remedy(run).removesuffix(".")
+    cause = run.failure.partition(f" {advice}")[0] if advice else run.failure
+    return cause.rstrip(".")
 
 
 def cause_of(run: BackupRun) -> str:

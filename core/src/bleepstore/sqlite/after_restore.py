@@ -21,7 +21,7 @@ from bleepstore.sqlite.checksums.row_checksums import maintain_checksums, trust_
 from bleepstore.sqlite.ddl.tables import IAM_TABLE, NOTES_TABLE
 from bleepstore.sqlite.feature_reads.newest_write import newest_write
 from bleepstore.sqlite.files.trial_mark import mark_as_trial
-from bleepstore.sqlite.restore_notes import LAST_RESTORE, note_name
+from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORED_BACKUP, note_name
 from bleepstore.sqlite.schema import migrate
 
 JUMP_WITHOUT_CLOCK = 10**10
@@ -78,13 +78,14 @@ class Precautions(NamedTuple):
 
 
 def after_restore(
-    database: sqlite3.Connection, now: int | None = None, *, as_trial: bool = False
+    database: sqlite3.Connection, now: int | None = None, *, as_trial: bool = False, backup_run: str = ""
 ) -> Precautions:
     """Suspend the unfinished jobs and the rules, end all sessions, and move the sequencers ahead.
 
     It can be repeated. No server may use the database. ``now``: milliseconds since 1970. All steps are one
     transaction, or part of the caller's open transaction. ``as_trial``: also mark the store as a trial; no
-    transaction may be open then. Raises sqlite3.Error.
+    transaction may be open then. ``backup_run``: the id of the run that made the backup, if it is at a URL.
+    Raises sqlite3.Error.
     """
     now = time.time_ns() // 1_000_000 if now is None else now
     if as_trial:
@@ -96,6 +97,7 @@ def after_restore(
     seq = _jump_ahead(database, now)
     has_paused_rules = not as_trial and _pause_rules(database, seq, now)  # the rules of a trial never run
     is_clock_behind = _record_restore(database, seq, now) > now
+    _record_backup(database, backup_run)
     if has_checksums:
         trust_restore(database)
     if as_trial:
@@ -134,6 +136,13 @@ def _record_restore(database: sqlite3.Connection, seq: int, now: int) -> int:
     database.execute("DELETE FROM notes WHERE name GLOB 'restored/*' AND name >= ?", (note_name(seq),))
     database.execute("INSERT INTO notes (name, value) VALUES (?, ?)", (note_name(seq), str(at)))
     return at
+
+
+def _record_backup(database: sqlite3.Connection, backup_run: str) -> None:
+    """Store which backup this state comes from, so that no advice says to restore it again."""
+    database.execute("DELETE FROM notes WHERE name = ?", (RESTORED_BACKUP,))
+    if backup_run:
+        database.execute("INSERT INTO notes (name, value) VALUES (?, ?)", (RESTORED_BACKUP, backup_run))
 
 
 def _pause_rules(database: sqlite3.Connection, seq: int, now: int) -> bool:

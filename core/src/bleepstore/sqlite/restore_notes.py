@@ -4,6 +4,9 @@ The name of each is ``restored/`` and the ``seq`` at that moment in 16 hex digit
 milliseconds since 1970. Only ``after_restore`` writes them.
 """
 
+RESTORED_BACKUP = "restored_backup"
+"""Name of the row with the id of the run whose backup the last restore has read, if that was at a URL."""
+
 _TIME = """SELECT CAST(value AS INTEGER) FROM notes WHERE name >= 'restored/' AND name < {}
     ORDER BY name DESC LIMIT 1"""
 

@@ -378,7 +378,9 @@ async def back_up(
         # The notes are written before the rename. Otherwise a crash could leave a backup whose damaged blobs
         # pass as intact.
         files = await asyncio.to_thread(files_for, new_database)
-        write_notes(folder, Notes(files, copied.damaged_blobs, checked_at=began))
+        write_notes(
+            folder, Notes(files, copied.damaged_blobs, checked_at=began, is_of_cluster=source.is_node)
+        )
         folder_records.copy_record(source.data_directory, folder)
 
         # This rename commits the backup. It is synced before any blob is deleted, or a power failure could

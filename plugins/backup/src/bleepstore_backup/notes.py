@@ -26,6 +26,8 @@ class Notes(NamedTuple):
     """The list is incomplete, so it checks all blobs."""
     checked_at: int | None = None
     """When a run last read the files that were due, in milliseconds since 1970. Release 0.8 omits it."""
+    is_of_cluster: bool = False
+    """Whether a node of a cluster has made it. Release 0.8 omits it."""
 
 
 def read_notes(folder: Path) -> Notes:
@@ -37,7 +39,9 @@ def read_notes(folder: Path) -> Notes:
         checked_at = document.get("checked_at")
         if not isinstance(checked_at, int):
             checked_at = None
-        return Notes(files, damaged_blobs, bool(document.get("has_more_damage")), checked_at)
+        has_more_damage = bool(document.get("has_more_damage"))
+        is_of_cluster = bool(document.get("is_of_cluster"))
+        return Notes(files, damaged_blobs, has_more_damage, checked_at, is_of_cluster)
     return Notes({}, ())
 
 

@@ -28,6 +28,7 @@ from bleepstore.terminal import CommandFailed
 from bleepstore_backup.folder import places_of, summary
 from bleepstore_backup.settings import is_url
 
+CLUSTER_STEPS = "docs/operate/backup.md#clusters"
 DATA_DIR = "data_dir"
 COMMAND_LINE = "command line"
 """The entry of ``Settings.sources`` for a value from an argument."""
@@ -106,14 +107,28 @@ def _remedy(settings: Settings, place: str) -> str:
 
     other_place = f"another {'prefix' if is_url(place) else 'folder'}"
     switch = f"If you have restored that store, {_how_to_switch(settings)}, and restart the server"
+    is_node = settings.metadata.engine != "sqlite"
     if not may_be_replacement:
-        return f": use {other_place}. {switch}"
+        advice = f"To return to that store, see {CLUSTER_STEPS}" if is_node else switch
+        return f": use {other_place}. {advice}"
 
+    steps = f"To restore the lost store, run `bleepstore restore NEW {shlex.quote(place)}`. {switch}"
+    if is_node:
+        steps = _cluster_steps(settings, place)
     emptiness = f", and this store in {directory} is empty" if is_empty else ""
     return (
-        f"{emptiness}. {REPLACEMENT} To restore the lost store, run "
-        f"`bleepstore restore NEW {shlex.quote(place)}`. {switch}. Back up to {other_place} only if this "
-        "store is meant to be new"
+        f"{emptiness}. {REPLACEMENT} {steps}. Back up to {other_place} only if this store is meant to be new"
+    )
+
+
+def _cluster_steps(settings: Settings, place: str) -> str:
+    """A restored node refuses the log of the new cluster, so all nodes must begin again."""
+    has_database = "cluster.dsn" in settings.sources
+    new_log = "Set cluster.dsn to a new, empty database on all nodes. " if has_database else ""
+    return (
+        "To restore the lost cluster, stop all nodes, and move their data directories elsewhere. "
+        f"On this node, run `bleepstore restore DIR {shlex.quote(place)}`. {new_log}"
+        f"Start this node, and then the others. See {CLUSTER_STEPS}"
     )
 
 

@@ -93,7 +93,7 @@ from bleepstore_backup.restores.restored_rules import acting_rules
 from bleepstore_backup.restores.trial import FREE_PORTS, TRIAL, begin_trial, is_trial_restore
 from bleepstore_backup.restores.unused_files import UnusedFiles, unused_files
 from bleepstore_backup.saved_keys import check_restored_keys
-from bleepstore_backup.store_location import location_lines
+from bleepstore_backup.store_location import CLUSTER_STEPS, location_lines
 
 RESCAN = "Before you start the gateway, update it from the cloud: "
 MOVE_DATA = "If the backend {backend} keeps its data in the old data directory, {verb} it to {directory}."
@@ -130,6 +130,8 @@ class NewStore:
     """Whether a server has used the directory, as in a restore that replaces a lost database."""
     location_lines: Sequence[str] = ()
     """What to change so that the usual start of the server finds this store."""
+    is_of_cluster: bool = False
+    """Whether the backup is that of a cluster."""
 
     @classmethod
     def of(cls, options: Namespace, *, serves_folder: bool) -> NewStore:
@@ -176,8 +178,30 @@ class NewStore:
 
     @property
     def is_node(self) -> bool:
-        """Whether it is restored with the configuration of a cluster."""
-        return self.settings.metadata.engine != "sqlite"
+        """Whether it becomes the first node of a cluster."""
+        return self.settings.metadata.engine != "sqlite" or self._lacks_node_configuration
+
+    @property
+    def _lacks_node_configuration(self) -> bool:
+        """A cluster with local storage is restored without a configuration, but does not start without it."""
+        is_configured = self.settings.server.configuration_file or "metadata.engine" in self.settings.sources
+        return self.is_of_cluster and not (is_configured or self.is_trial)
+
+    def for_node(self, text: str) -> str:
+        """Complete a text that ends with a command in backticks, which a node runs with its configuration."""
+        text = self.complete(text)
+        return f"{text.removesuffix('`')} --config FILE`" if self._lacks_node_configuration else text
+
+    def cluster_lines(self) -> list[str]:
+        """The steps before the start of a restored node."""
+        if not self.is_node:
+            return []
+        line = (
+            f"First stop all nodes. With PostgreSQL as the log, also use a new database: see {CLUSTER_STEPS}."
+        )
+        if self._lacks_node_configuration:
+            return [line, "FILE is this node's configuration. Without it, the store runs as a single server."]
+        return [line]
 
     @property
     def may_be_gateway(self) -> bool:
@@ -245,10 +269,12 @@ class NewStore:
         async with started(self.objects, store) as target:
             yield target
 
-    def put_database(self, backup: Path, bring: Callable[[Path, Path], object] = copy_file) -> list[str]:
+    def put_database(
+        self, backup: Path, bring: Callable[[Path, Path], object] = copy_file, backup_run: str = ""
+    ) -> list[str]:
         """Install the backup's database, which completes the store. Returns lines for the operator.
 
-        ``bring`` copies or moves the file.
+        ``bring`` copies or moves the file. ``backup_run`` identifies a backup at a URL.
         """
         temporary = self.database.with_name(f"restored-{self.database.name}")
         # SQLite would apply the journal of an interrupted restore to the new copy.
@@ -263,7 +289,7 @@ class NewStore:
         with contextlib.closing(connect(temporary, read_only=False)) as connection:
             dropped = drop_objects(connection, foreign_schema)
             # Jobs are suspended and sessions ended before the rename, so that no server can resume them.
-            precautions = after_restore(connection, as_trial=self.is_trial)
+            precautions = after_restore(connection, as_trial=self.is_trial, backup_run=backup_run)
 
         # These two records are about the directory's previous database. Other problems stay: losses until
         # they are acknowledged, and damaged objects because their files are reused.
@@ -338,7 +364,7 @@ class NewStore:
                 f"The backup has no objects. {first_step} this store: {self.serve_command()}"
             )
         elif self.is_node:
-            line = self.complete(
+            line = self.for_node(
                 f"Start this node, and the others with empty directories: {self.serve_command()}"
             )
         else:
@@ -427,6 +453,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
     with backup_lock:
         await asyncio.to_thread(_check_backup, folder, new)
         notes = read_notes(folder)
+        new = replace(new, is_of_cluster=notes.is_of_cluster)
         rule_lines = await new.rule_lines(backup)
         exclusion_lines = new.exclusion_lines()
 
@@ -480,6 +507,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
             *rule_lines,
             *database_lines,
             *new.location_lines,
+            *new.cluster_lines(),
             *new.start_lines(),
             *await asyncio.to_thread(new.access_lines, backup),
             as_json=options.json,

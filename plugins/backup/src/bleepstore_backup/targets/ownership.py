@@ -28,7 +28,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from bleepstore.sqlite.restore_notes import LAST_RESTORE
+from bleepstore.sqlite.restore_notes import LAST_RESTORE, RESTORED_BACKUP
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import Damaged
 from bleepstore.terminal import CommandFailed, format_time
@@ -71,6 +71,15 @@ class StoreState(NamedTuple):
         return cls(store, history, seq, feature_level)
 
 
+def restored_run(database: Path) -> str:
+    """The ``run`` of the point from which a store was last restored, or ``""``. Raises sqlite3.Error."""
+    with contextlib.closing(connect(database, read_only=True)) as connection:
+        if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'notes'").fetchone():
+            return ""
+        row = connection.execute("SELECT value FROM notes WHERE name = ?", (RESTORED_BACKUP,)).fetchone()
+    return "" if row is None else str(row[0])
+
+
 async def find_points(files: TargetFiles) -> PointSurvey:
     """List the points, and read the newest one that can be read.
 
@@ -100,6 +109,7 @@ async def claim(
     survey: PointSurvey,
     state: StoreState,
     *,
+    restored_from: str,
     had_points: bool,
     is_node: bool,
     take_over: bool,
@@ -107,7 +117,7 @@ async def claim(
     """Check that this store may write to the target, and set ``files.key`` and ``files.owner``.
 
     ``had_points`` says whether the record knows of earlier backups there, and ``is_node`` whether the store
-    is a cluster. Raises CommandFailed.
+    is a cluster. ``restored_from`` is the result of :func:`restored_run`. Raises CommandFailed.
     """
     newest = survey.newest
     owner = await _read_owner_and_key(files, survey)
@@ -121,7 +131,7 @@ async def claim(
         _check_same_store(files.url, newest.store, state)
     if not take_over:
         is_gone = had_points and not owner
-        _check_continues(files.url, record, newest, state, is_gone=is_gone, is_node=is_node)
+        _check_continues(files.url, record, newest, state, restored_from, is_gone=is_gone, is_node=is_node)
 
     if not owner:
         owner = await _write_owner(files, record, newest, state)
@@ -175,7 +185,14 @@ def _check_same_store(url: str, store: str | None, state: StoreState) -> None:
 
 
 def _check_continues(
-    url: str, record: LocalRecord, newest: Point | None, state: StoreState, *, is_gone: bool, is_node: bool
+    url: str,
+    record: LocalRecord,
+    newest: Point | None,
+    state: StoreState,
+    restored_from: str,
+    *,
+    is_gone: bool,
+    is_node: bool,
 ) -> None:
     """Check that the store continues from the newest point, or that the target is new.
 
@@ -189,6 +206,12 @@ def _check_continues(
                 f"permanently, {take_over}"
             )
         return
+
+    if newest.run == restored_from:
+        raise CommandFailed(
+            f"{url}: this store was restored from its newest backup, and has not taken over the target. "
+            f"If the original store is no longer running, {take_over}"
+        )
 
     if newest.history != state.history:
         reason = "comes from another copy of this store (one of the two was restored). It may have newer data"

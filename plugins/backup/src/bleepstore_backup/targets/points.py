@@ -100,6 +100,8 @@ class Point:
     """The record of the mounts, if the store serves a folder."""
     serves_bucket: bool = False
     """Whether the store serves a cloud bucket. Its database has the URL, so a restore needs no settings."""
+    is_of_cluster: bool = False
+    """Whether a node of a cluster has made it. Points of release 0.8 lack it."""
     keep: int = 0
     """Milliseconds for which the target keeps the last point of each day, while this one is the newest."""
     lost_objects: int = 0

@@ -79,6 +79,7 @@ class Restore:
         self._options = options
         self._files = files
         self._point = point
+        new = replace(new, is_of_cluster=point.is_of_cluster)
         self._new = replace(new, objects=None) if point.serves_bucket and new.may_be_gateway else new
         self._blobs = PointBlobs(files, point)
         self._keys = KeyFiles(point, new.directory, new.settings)
@@ -107,7 +108,7 @@ class Restore:
             data_keys = await check_restored_keys(new.work_folder, self._keys.settings, self._blobs)
             has_root_key = self._keys.has_root_keys(await keys_of_backup(new.work_folder))
             reminders = await asyncio.to_thread(key_reminders, saved, has_root_key=has_root_key)
-            advice = await asyncio.to_thread(new.put_database, saved, _move)
+            advice = await asyncio.to_thread(new.put_database, saved, _move, point.run)
         open_store = partial(self._options.open_store, settings=self._keys.settings)
         key_file = str(key_file_of(self._options).absolute())  # the server may get another configuration
         await self._damage.record(open_store, [self._files.url, "--key-file", key_file])
@@ -206,6 +207,7 @@ class Restore:
         if self._new.serves_folder:
             yield files_line(self._new.directory, self._new.settings)
         yield from self._new.location_lines
+        yield from self._new.cluster_lines()
         if self._new.is_node:  # only a running node can make a backup
             yield "Start this node, and the others with empty data directories:"
             yield f"  {start}"
@@ -229,12 +231,12 @@ class Restore:
     def _start_command(self) -> str:
         new = self._new
         text = start_line(new.directory, new.settings) if new.serves_folder else new.serve_command()
-        return self._keys.variables + new.complete(text).split("`")[1] + FREE_PORTS * new.is_trial
+        return self._keys.variables + new.for_node(text).split("`")[1] + FREE_PORTS * new.is_trial
 
     def _command(self, name: str, option: str) -> str:
         """A command line for the new store and the target."""
         words = [name, self._files.url, option]
-        return self._keys.variables + self._new.complete(f"`bleepstore {shlex.join(words)}`")[1:-1]
+        return self._keys.variables + self._new.for_node(f"`bleepstore {shlex.join(words)}`")[1:-1]
 
 
 def _has_only_own_files(objects: Path, mark: Path) -> bool:

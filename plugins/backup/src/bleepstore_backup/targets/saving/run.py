@@ -48,7 +48,7 @@ from bleepstore_backup.targets.database_files import PAGE, Hashes, pieces_of
 from bleepstore_backup.targets.facts import UnchangedUntil
 from bleepstore_backup.targets.files import BASES, OWNER, POINTS, TargetFiles
 from bleepstore_backup.targets.local_record import LocalRecord, Names
-from bleepstore_backup.targets.ownership import Overtaken, StoreState, claim, find_points
+from bleepstore_backup.targets.ownership import Overtaken, StoreState, claim, find_points, restored_run
 from bleepstore_backup.targets.points import Point, PointSurvey, point_file
 from bleepstore_backup.targets.removal_marks import number_after
 from bleepstore_backup.targets.saving.database_tag import has_tag, new_tag
@@ -167,6 +167,7 @@ class Run:
             self._record,
             self.survey,
             state,
+            restored_from=restored_run(source.database),
             had_points=had_points,
             is_node=source.node is not None,
             take_over=self._take_over,
@@ -409,6 +410,7 @@ class Run:
             keep=keep_for(self._source.settings, self._files.url, newest),
             folder_record=record_text(self._source.database.parent),
             serves_bucket=self._sending is None and bool(served_bucket_options(self._source.database)),
+            is_of_cluster=self._source.node is not None,
             lost_objects=lost.objects,
             lost_bytes=lost.bytes,
             target=(await owner_of(self._files)).get("target", ""),
