@@ -51,7 +51,7 @@ def test_gateway_is_restored_only_with_its_configuration(service, store, tmp_pat
     assert "storage.backend: local" in server.run("restore", then=other, status=2)
     assert not server.data.exists()
     output = server.run("restore", then=(*words, "--verify"))
-    assert "rescan --fix" in output
+    assert "will rescan" in output
     assert "--verify checked no objects" in output
     assert "contain only metadata" in server.run("restore", then=(*words, "--missing"), status=2)
     check_object(server)

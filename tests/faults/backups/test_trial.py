@@ -186,7 +186,6 @@ def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
     cloud.restart()
 
     trial.run("restore", then=[*backup, "--trial"])
-    trial.run("rescan", then=["--fix"], status=1)
     assert started_trial(trial).keys(bucket) == ["a", "b", "newer"]
     assert trial.read(bucket, "a") == b"a"
     refused(trial.s3.put_object, Bucket=bucket, Key="new", Body=b"new")

@@ -252,8 +252,7 @@ def test_gateway_has_a_backup_of_its_metadata(new_server, tmp_path):
         new.launch()
         assert new.process.wait(120) == 2
         assert [*new.directory.glob("data/metadata.db*")] == []
-        assert "bleepstore rescan --fix " in restore(old, new)
-        new.run("rescan", then=["--fix"], status=1)
+        assert "will rescan" in restore(old, new)
         assert new.start().jobs.describe(job)["Status"] == "Suspended"
         assert count(new, bucket) == 4
 

@@ -94,7 +94,7 @@ def test_printed_claim_rebuilds_the_database_of_a_native_store_in_its_directory(
     server = serve_on("depot")
     server.s3.put_object(Bucket="photos", Key="large", Body=BODY)
     remedy = damage_rows(server)
-    assert list(printed_commands(remedy)) == ["restore", "rescan", "import"]
+    assert list(printed_commands(remedy)) == ["restore", "import"]
 
     move_database_away(server)
     assert server.follow(remedy, "import").returncode == 0
@@ -106,7 +106,7 @@ def test_printed_claim_rebuilds_the_database_of_a_native_store_in_its_directory(
     assert problems(server) == []
 
 
-@pytest.mark.parametrize(("backend", "check"), [("unlisted", "scrub"), ("depot", "rescan")])
+@pytest.mark.parametrize(("backend", "check"), [("unlisted", "scrub"), ("depot", None)])
 def test_printed_restore_repairs_a_damaged_database(serve_on, backend, check):
     server = serve_on(backend)
     server.s3.put_object(Bucket="photos", Key="large", Body=BODY)
@@ -115,7 +115,8 @@ def test_printed_restore_repairs_a_damaged_database(serve_on, backend, check):
 
     move_database_away(server)
     assert server.follow(remedy, "restore").returncode == 0
-    assert server.follow(remedy, check).returncode == 0
+    if check:
+        assert server.follow(remedy, check).returncode == 0
 
     server.start()
     assert server.read("photos", "large") == BODY

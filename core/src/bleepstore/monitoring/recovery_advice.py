@@ -27,7 +27,7 @@ AFTER_RESTORE = {
         "only copy of their objects"
     ),
     Layout.NATIVE: (
-        "Then run `bleepstore rescan --fix`. Without a backup, run `bleepstore import --claim DIR` instead, "
+        "Without a backup, run `bleepstore import --claim DIR` instead, "
         "which loses users, tags, ACLs and bucket settings"
     ),
 }

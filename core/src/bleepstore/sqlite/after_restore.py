@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from bleepstore.auth.users.iam_records import key_document
-from bleepstore.metadata.document_names import KEEP_DELETED, LIFECYCLE
+from bleepstore.metadata.document_names import KEEP_DELETED, LIFECYCLE, RESCAN
 from bleepstore.metadata.job_records import CANCELLABLE, DRY_RUN, NEW, PREPARING, RESTORED, SUSPENDED
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.monitoring.clock_guard import AFTER_RESTORE, DOCUMENT, END_OF_TIME, ClockRecord
@@ -78,14 +78,19 @@ class Precautions(NamedTuple):
 
 
 def after_restore(
-    database: sqlite3.Connection, now: int | None = None, *, as_trial: bool = False, backup_run: str = ""
+    database: sqlite3.Connection,
+    now: int | None = None,
+    *,
+    as_trial: bool = False,
+    backup_run: str = "",
+    needs_rescan: bool = False,
 ) -> Precautions:
     """Suspend the unfinished jobs and the rules, end all sessions, and move the sequencers ahead.
 
     It can be repeated. No server may use the database. ``now``: milliseconds since 1970. All steps are one
     transaction, or part of the caller's open transaction. ``as_trial``: also mark the store as a trial; no
     transaction may be open then. ``backup_run``: the id of the run that made the backup, if it is at a URL.
-    Raises sqlite3.Error.
+    ``needs_rescan``: the store is a gateway, whose cloud may have changed. Raises sqlite3.Error.
     """
     now = time.time_ns() // 1_000_000 if now is None else now
     if as_trial:
@@ -98,6 +103,9 @@ def after_restore(
     has_paused_rules = not as_trial and _pause_rules(database, seq, now)  # the rules of a trial never run
     is_clock_behind = _record_restore(database, seq, now) > now
     _record_backup(database, backup_run)
+    if needs_rescan:
+        database.execute(IAM_TABLE)
+        database.execute("INSERT OR REPLACE INTO iam (name, seq, body) VALUES (?, ?, x'')", (RESCAN, seq))
     if has_checksums:
         trust_restore(database)
     if as_trial:

@@ -47,6 +47,7 @@ def run(options: Namespace) -> int:
 
 async def _rescan(options: Namespace, services: Services, report: Report) -> None:
     from bleepstore_upkeep.rescanning.rescan import Rescan  # the help works without this package
+    from bleepstore_upkeep.rescanning.restore_rescan import record_rescan
 
     gateway = gateway_of(services)
     if gateway is None:
@@ -66,3 +67,5 @@ async def _rescan(options: Namespace, services: Services, report: Report) -> Non
     rescan = Rescan(upstream_of(services, gateway, report, options.bucket), fix=options.fix, verify=verify)
     async with counting(report, sizes):
         await rescan.run()
+    if options.fix and not options.bucket:
+        await record_rescan(services)

@@ -4,20 +4,27 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from bleepstore.admin.readiness import Scans
 from bleepstore.exchange import ExchangeWrapper, Services
 from bleepstore.plugin import API_VERSION, BackgroundTask, CommandSpec, Context, ProblemCheck, hookimpl
 from bleepstore.settings import Settings, UpkeepSettings
-from bleepstore.storage import ENDINGS
+from bleepstore.storage import ENDINGS, Layout
 
 if TYPE_CHECKING:
     from bleepstore_upkeep.rescanning.cloud_scanner import CloudScanner
+    from bleepstore_upkeep.rescanning.restore_rescan import RestoreRescan
     from bleepstore_upkeep.rescanning.scanner import Scanner
 
 SCRUB_DELAY = 60
 """Maximum seconds after a start before the background scrub continues."""
+
+
+class _Gateway(NamedTuple):
+    """The key in ``Services.shared`` for a gateway's rescan, which other stores do not import."""
+
+    rescan: RestoreRescan
 
 
 class UpkeepPlugin:
@@ -34,9 +41,15 @@ class UpkeepPlugin:
             from bleepstore_upkeep.rescanning.cloud_scanner import CloudScanner
 
             services.shared[Scans] = CloudScanner(services)
+        elif services.objects is not None and services.storage.capabilities.layout is Layout.NATIVE:
+            from bleepstore_upkeep.rescanning.restore_rescan import RestoreRescan
+
+            services.shared[_Gateway] = _Gateway(RestoreRescan())
 
     @hookimpl
     def bleepstore_exchange_wrappers(self, context: Context) -> Iterable[ExchangeWrapper]:
+        if gateway := context.shared.get(_Gateway):
+            return (gateway.rescan.wrap,)
         scanner = _scanner(context)
         return () if scanner is None else (scanner.guard.wrap,)
 
@@ -47,10 +60,14 @@ class UpkeepPlugin:
             tasks.append(_scrub_task(context.settings.upkeep))
         if scanner := _scanner(context):
             tasks.append(BackgroundTask(name="scan", run=scanner.run))
+        if gateway := context.shared.get(_Gateway):
+            tasks.append(BackgroundTask(name="rescan", run=gateway.rescan.run))
         return tasks
 
     @hookimpl
     def bleepstore_problems(self, context: Context) -> Iterable[ProblemCheck]:
+        if gateway := context.shared.get(_Gateway):
+            return (ProblemCheck(name="rescan", run=gateway.rescan.problems),)
         scanner = _scanner(context)
         return () if scanner is None else (ProblemCheck(name="scan", run=scanner.problems),)
 

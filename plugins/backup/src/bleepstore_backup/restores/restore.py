@@ -95,7 +95,7 @@ from bleepstore_backup.restores.unused_files import UnusedFiles, unused_files
 from bleepstore_backup.saved_keys import check_restored_keys
 from bleepstore_backup.store_location import CLUSTER_STEPS, location_lines
 
-RESCAN = "Before you start the gateway, update it from the cloud: "
+RESCAN = "The server will rescan the cloud when it starts. Listings and writes get 503 until it is done."
 MOVE_DATA = "If the backend {backend} keeps its data in the old data directory, {verb} it to {directory}."
 SESSIONS_ENDED = "All sessions have ended: clients must request new temporary credentials."
 OF_LOCAL_STORE = "is the backup of a local store: restore it with storage.backend: local"
@@ -286,10 +286,15 @@ class NewStore:
         foreign_schema = check_schema(temporary)
         if self.is_opaque:
             check_blob_names(temporary)
+        # A served folder or bucket is scanned anyway.
+        is_served = self.serves_folder or bool(served_bucket_options(temporary))
+        needs_rescan = self.objects is None and not (is_served or self.is_opaque)
         with contextlib.closing(connect(temporary, read_only=False)) as connection:
             dropped = drop_objects(connection, foreign_schema)
             # Jobs are suspended and sessions ended before the rename, so that no server can resume them.
-            precautions = after_restore(connection, as_trial=self.is_trial, backup_run=backup_run)
+            precautions = after_restore(
+                connection, as_trial=self.is_trial, backup_run=backup_run, needs_rescan=needs_rescan
+            )
 
         # These two records are about the directory's previous database. Other problems stay: losses until
         # they are acknowledged, and damaged objects because their files are reused.
@@ -389,7 +394,7 @@ class NewStore:
             lines.append(MOVE_DATA.format(backend=backend, verb=verb, directory=self.directory))
 
         if not self.is_opaque:
-            lines.append(RESCAN + _without_backticks(self.complete("`bleepstore rescan --fix`")))
+            lines.append(RESCAN)
         elif self.is_trial:
             lines.append(self.complete(LOST_OBJECTS))
         else:

@@ -132,8 +132,8 @@ def _other_recovery(options: Namespace) -> str:
         file = options.settings.server.configuration_file
         claim = f"bleepstore import --claim {new}" + (f" --config {shlex.quote(file)}" if file else "")
         return (
-            f"salvage works only for the local storage backend. For a gateway, stop the server. {restore}, "
-            f"then `bleepstore rescan {new} --fix`. Without a backup, run `{claim}`. {loss}. Then start the "
+            f"salvage works only for the local storage backend. For a gateway, stop the server. {restore}. "
+            f"Without a backup, run `{claim}`. {loss}. Then start the "
             f"server with `bleepstore serve {new}`"
         )
     folder = options.settings.sections["storage.files"]

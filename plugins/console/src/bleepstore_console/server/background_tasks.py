@@ -35,6 +35,7 @@ PURPOSES = {
     "repair": "Copy missing files from other nodes",
     "replication": "Copy buckets to their targets",
     "request-history": "Count requests for the charts",
+    "rescan": "Compare a restored gateway with its cloud",
     "scan": "Find the changes of other programs in the folder",
     "scrub": "Check all stored data",
     "transit token": "Renew the token for Vault or OpenBao",
