@@ -11,7 +11,6 @@ from bleepstore.metadata._annotation_actions import (
 )
 from bleepstore.metadata._default_class import DEFAULT_CLASS_LEVEL, DEFAULT_CLASS_LEVEL_DOCUMENT
 from bleepstore.metadata.commands.command_base import Command
-from bleepstore.metadata.document_names import RESCAN
 
 _RENUMBERED = "renumbered/"
 """Prefix of the documents of ``metadata._renumbered_uploads``."""
@@ -82,12 +81,11 @@ class PutIamDocuments(Command):
 
     @property
     def raises_level(self) -> bool:  # type: ignore[override]  # see Command.raises_level
-        """Whether it has other documents than the clock, a due rescan and the notes of renumbered uploads.
+        """Whether it has other documents than the clock and the notes of renumbered uploads.
 
-        Servers record these by themselves, and they are valid at any level.
+        Each server records these two, and they are valid at any level.
         """
-        names = self.documents.keys() - {"clock", RESCAN}
-        return any(not name.startswith(_RENUMBERED) for name in names)
+        return any(name != "clock" and not name.startswith(_RENUMBERED) for name in self.documents)
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
