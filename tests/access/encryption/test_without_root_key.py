@@ -20,6 +20,7 @@ from tests.support.waiting import wait_for
 OPERATOR = Account("operator", "secret-of-the-operator")
 """A root account that does not have the default credentials."""
 EXPOSED = "no-root-key"
+SOURCE_KEYS = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
 
 
 def set_default(s3, bucket, algorithm="AES256"):
@@ -136,20 +137,18 @@ def test_replica_of_an_encrypted_object_fails(server, tmp_path):
 def test_import_without_the_servers_configuration_sets_no_default_encryption(server, start):
     source = start()
     set_default(source.s3, "vault")
-    keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
     output = run(
-        *("import", server.data, "s3://vault", "--endpoint", source.url, "--settings"), status=1, environ=keys
+        *("import", server.data, "s3://vault", "--endpoint", source.url, "--settings"),
+        status=1,
+        environ=SOURCE_KEYS,
     )
     assert "bleepstore key create" in output
     with refused(404, "ServerSideEncryptionConfigurationNotFoundError"):
         server.s3.get_bucket_encryption(Bucket="vault")
 
 
-@pytest.mark.parametrize("has_root_key", [True, False])
-@pytest.mark.parametrize("options", [[], ["--replica"]])
-def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path, has_root_key, options):
-    source = start()
-    bucket = source.bucket("public", versions=bool(options))
+def public_bucket_with_a_secret(source, versions=False):
+    bucket = source.bucket("public", versions=versions)
     source.s3.put_object(Bucket=bucket, Key="secret", Body=b"secret", **MODES["kms"])
     allow = {
         "Effect": "Allow",
@@ -158,6 +157,14 @@ def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path
         "Resource": f"arn:aws:s3:::{bucket}/*",
     }
     source.s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [allow]}))
+    return bucket
+
+
+@pytest.mark.parametrize("has_root_key", [True, False])
+@pytest.mark.parametrize("options", [[], ["--replica"]])
+def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path, has_root_key, options):
+    source = start()
+    bucket = public_bucket_with_a_secret(source, versions=bool(options))
     encryption = {"root_key_file": str(key_file(tmp_path / "root.key"))} if has_root_key else {}
     store = encrypting_server(tmp_path / "store", encryption=encryption)
     store.accounts = [OPERATOR]
@@ -171,10 +178,11 @@ def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path
         "--verify",
         *options,
     )
-    keys = {"AWS_ACCESS_KEY_ID": FIRST.access_key, "AWS_SECRET_ACCESS_KEY": FIRST.secret_key}
 
     for _ in range(2):
-        output = run(*command, "--config", store.configure(), status=0 if has_root_key else 1, environ=keys)
+        output = run(
+            *command, "--config", store.configure(), status=0 if has_root_key else 1, environ=SOURCE_KEYS
+        )
 
     try:
         store.start()
@@ -184,6 +192,34 @@ def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path
             assert store.read(bucket, "secret") == b"secret"
         else:
             assert "bleepstore key create" in output
+    finally:
+        store.kill()
+
+
+def test_public_policy_waits_until_plain_copies_of_sse_kms_objects_are_deleted(start, tmp_path):
+    source = start()
+    bucket = public_bucket_with_a_secret(source)
+    store = encrypting_server(tmp_path / "store")
+    command = (
+        "import",
+        store.data,
+        f"s3://{bucket}",
+        "--endpoint",
+        source.url,
+        "--config",
+        store.configure(),
+    )
+    run(*command, environ=SOURCE_KEYS)
+
+    assert "its copy is plain" in run(*command, "--settings", status=1, environ=SOURCE_KEYS)
+
+    try:
+        store.start()
+        assert httpx.get(f"{store.url}/{bucket}/secret").status_code == 403
+        store.s3.delete_object(Bucket=bucket, Key="secret")
+        run(*command, "--settings", environ=SOURCE_KEYS)
+        assert httpx.get(f"{store.url}/{bucket}/secret").status_code == 400
+        assert httpx.get(f"{store.url}/{bucket}/public").status_code == 200
     finally:
         store.kill()
 

@@ -29,12 +29,14 @@ from bleepstore_transfer.bucket_settings import (
     DEFAULT_CLASS,
     LIFECYCLE,
     OBJECT_LOCK,
+    POLICY,
     VERSIONING,
     Setting,
     SettingsSource,
     meaning,
     renamed,
 )
+from bleepstore_transfer.published_objects import could_publish_earlier_copies, objects_at_risk
 from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.s3_endpoint import AT_ONCE, Endpoint, Failed
 from bleepstore_transfer.source_dialects import Translator, dialect_of_server, report_differences
@@ -59,6 +61,8 @@ class SettingsImport:
         self._source = SettingsSource(self._endpoint)
         self._store = StoreSettings(services, report)
         self._later: list[tuple[str, Setting, Translation]] = []
+        self._sources_to_check: dict[str, str] = {}
+        """The name at the source, for each bucket whose policy could publish the copies of an earlier run."""
         self.with_own_rules: set[str] = set()
         """The buckets that have the lifecycle rules of their source, or get them in :meth:`finish`."""
 
@@ -75,14 +79,33 @@ class SettingsImport:
         dialect = await dialect_of_server(self._options, self._endpoint)
         translator = Translator(self._options, dialect, self._services)
         await for_each(names(), lambda name: self._bucket(name, buckets[name], translator), at_once=AT_ONCE)
-        for bucket, setting, _ in self._later:
+        for bucket, setting, translation in self._later:
+            assert self._services is not None
+            assert translation.document is not None
             if setting is LIFECYCLE and await self._store.make_way_for_rules(bucket):
                 self.with_own_rules.add(bucket)
+            if setting is POLICY and await could_publish_earlier_copies(
+                self._services, bucket, translation.document
+            ):
+                self._sources_to_check[bucket] = buckets[bucket]
 
     async def finish(self) -> None:
         """Set lifecycle rules, policies and the others, which must not act on an unfinished import."""
         for bucket, setting, translation in self._later:
-            await self._store.copy(bucket, setting, translation)
+            if setting is not POLICY or await self._may_publish(bucket):
+                await self._store.copy(bucket, setting, translation)
+
+    async def _may_publish(self, bucket: str) -> bool:
+        """Whether the bucket may get its policy. If not, the reasons are reported."""
+        if (source := self._sources_to_check.get(bucket)) is None:
+            return True
+        assert self._services is not None
+        reasons = await objects_at_risk(self._services, self._endpoint, source, bucket)
+        for key, reason in reasons.items():
+            self._report.add_finding("refused", bucket, key, reason)
+        if reasons:
+            self._report.add_omission(bucket, [POLICY.name], "it would publish these objects", is_fault=True)
+        return not reasons
 
     async def _bucket(self, source_bucket: str, bucket: str, translator: Translator) -> None:
         options = self._options
