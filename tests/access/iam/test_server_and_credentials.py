@@ -258,6 +258,14 @@ def test_unusable_profile_is_not_replaced_by_root(own, other, export, capsys, pr
     assert f"the profile {profile}" in capsys.readouterr().err
 
 
+def test_two_profiles_are_refused(own, export):
+    configure(own.server_port)
+    Path("config").write_text("[profile work]\n[profile viewer]")
+    export(None, None, None, AWS_CONFIG_FILE="config", AWS_PROFILE="work", AWS_DEFAULT_PROFILE="viewer")
+    assert main(["user", "list"]) == 2
+    assert own.requests == []
+
+
 def test_profile_for_aws_does_not_disturb_commands(server, export):
     configure(server.port)
     Path("config").write_text("[profile work]\nsso_session = company")
@@ -424,7 +432,8 @@ def test_gateway_in_the_current_folder_is_not_mistaken_for_its_provider(server, 
             assert main(["user", "list"]) == 2
             assert "second and state" in capsys.readouterr().err
 
-    assert main(["user", "list"]) == 0
+    assert main(["user", "add", "for-the-gateway", "--rights", "read-only"]) == 2
+    assert main(["user", "list", "--endpoint", server.url]) == 0
     assert "for-the-gateway" not in capsys.readouterr().out
 
 
@@ -443,7 +452,10 @@ def test_only_the_endpoint_of_a_running_backup_is_ignored(own, other, export, tm
         assert main(["user", "list"]) == 2
         assert other.signers() == {"removed-key"}
 
-        export(own.url)
+        export(own.url, "viewer-of-the-target")
+        assert main(["user", "list"]) == 2
+
+        export(own.url, "backup")
         assert main(["user", "list"]) == 0
 
 

@@ -16,7 +16,7 @@ from bleepstore.cli.container import announced_url
 from bleepstore.config.aws_shell import endpoint_source, origin, shell_endpoint
 from bleepstore.config.data_directory import DATABASE
 from bleepstore.config.local_endpoint import local_endpoint
-from bleepstore.config.server_records.server_address import read_aws_origins
+from bleepstore.config.server_records.server_address import had_other_identity, read_aws_origins
 from bleepstore.settings import ConfigError
 from bleepstore.terminal import CommandFailed, print_error
 
@@ -40,6 +40,8 @@ class ChosenServer(NamedTuple):
     """The server's own certificate, if the URL is a local address, which the certificate does not name."""
     public_url: str = ""
     region: str = ""
+    is_ambiguous: bool = False
+    """Whether this server uses the shell's endpoint, but not its keys. So either server may be meant."""
 
     @property
     def url_for_clients(self) -> str:
@@ -84,11 +86,14 @@ def choose_server(options: Namespace, *, may_be_announced: bool = False) -> Chos
             config = configuration_of_store(directory, None)
 
     announced = announced_url() if may_be_announced and not is_named else None
-    url = announced or ConfiguredServer(config, directory).url()
-    if shell_url is not None and "endpoint_noted" not in options:
+    configured = ConfiguredServer(config, directory)
+    url = announced or configured.url()
+    is_ambiguous = shell_url is not None and configured.has_other_keys_than_shell()
+    if shell_url is not None and not is_ambiguous and "endpoint_noted" not in options:
         options.endpoint_noted = True
         print_error(f"using {url}, because that server itself uses {endpoint_source()}; see --endpoint")
-    return _described(ChosenServer(url, "configuration", config, is_named), directory)
+    server = ChosenServer(url, "configuration", config, is_named, is_ambiguous=is_ambiguous)
+    return _described(server, directory)
 
 
 def _checked(server: ChosenServer) -> ChosenServer:
@@ -121,7 +126,8 @@ def are_aws_variables_taken() -> bool:
     if announced_url() is not None:
         return True
     with suppress(ConfigError, OSError):
-        return bool(ConfiguredServer(None).aws_endpoints())
+        configured = ConfiguredServer(None)
+        return bool(configured.aws_endpoints()) and not configured.has_other_keys_than_shell()
     return False
 
 
@@ -145,11 +151,18 @@ def _server_in_current_folder(shell: ChosenServer) -> str | None:
     """
     if shell.is_configured:
         return None
-    found = sorted(
-        str(database.parent)
+    databases = [
+        database
         for database in Path().glob(f"*/{DATABASE}")
-        if origin(shell.url) in (read_aws_origins(database.parent) or ()) and is_served(database)
-    )
+        if origin(shell.url) in (read_aws_origins(database.parent) or ())
+    ]
+    found = sorted(str(database.parent) for database in databases if is_served(database))
+    with_same_keys = [database.parent for database in databases if not had_other_identity(database.parent)]
+    if with_same_keys and not found:
+        raise StoreNotServed(
+            f"{with_same_keys[0]}: no server is running with this store, which uses {endpoint_source()}: "
+            "start it, or choose a server with --endpoint"
+        )
     if len(found) > 1:
         names = " and ".join(found)
         raise CommandFailed(f"the servers of {names} use {endpoint_source()}: choose one with --endpoint")

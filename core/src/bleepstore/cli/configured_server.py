@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from bleepstore.config.aws_shell import aws_endpoints, origin
+from bleepstore.config.aws_shell import aws_sections, origin
 from bleepstore.config.data_directory import DATABASE, RAFT_PATH, ROOT_DIR, SQLITE_PATH
 from bleepstore.config.loader import find_file
 from bleepstore.config.local_endpoint import local_endpoint
 from bleepstore.config.server_records.run_file import read_run_file, server_at
 from bleepstore.config.server_records.server_address import (
     BACKEND,
+    had_other_identity,
     read_address,
     read_aws_origins,
     read_setting,
@@ -68,7 +69,13 @@ class ConfiguredServer:
         database = self._database()
         # `serve --files s3://BUCKET` needs no configuration.
         backend = self._settings.get(BACKEND) or (database and read_setting(database.parent, BACKEND))
-        return aws_endpoints(self._settings.get, is_gateway=backend == "aws")
+        sections = aws_sections(self._settings.get, is_gateway=backend == "aws")
+        return [self._settings.get(f"{name}.endpoint_url") or "" for name in sections]
+
+    def has_other_keys_than_shell(self) -> bool:
+        """Whether the shell has keys, and the last server is known to have called AWS with others."""
+        database = self._database()
+        return database is not None and had_other_identity(database.parent)
 
     def _database(self) -> Path | None:
         """The configured database, if it is readable. A configuration can be a copy on another machine."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from bleepstore.auth.regions import CLASSIC_REGION, default_region
 from bleepstore.cli.chosen_server import ChosenServer, are_aws_variables_taken
 from bleepstore.cli.shell_keys import shell_keys
-from bleepstore.config.aws_shell import shell_endpoint
+from bleepstore.config.aws_shell import endpoint_source, shell_endpoint
 from bleepstore.config.loader import Configuration
 from bleepstore.secret import Secret
 from bleepstore.settings import ANY_REGION, DEFAULT_SECRET_KEY, ConfigError
@@ -40,6 +40,11 @@ def choose_credentials(server: ChosenServer, load: Callable[[], Configuration]) 
 
     ``load`` reads the whole configuration. A user with the shell's credentials may lack its secrets.
     """
+    if server.is_ambiguous:
+        raise CommandFailed(
+            f"the server at {server.url} itself uses {endpoint_source()}, but with other keys than this "
+            "shell: choose a server with --endpoint or --config"
+        )
     keys = None if server.is_named else shell_keys(server)
     if keys is None:
         loaded = load()

@@ -33,15 +33,15 @@ def shell_keys(server: ChosenServer) -> ShellKeys | None:
 
     # Every shell has the default profile, so it counts only together with the shell's endpoint.
     name = profile_name()
+    if name != (os.environ.get("AWS_DEFAULT_PROFILE") or name):  # the SDKs disagree about which one counts
+        raise CommandFailed("AWS_PROFILE and AWS_DEFAULT_PROFILE name different profiles: unset one")
     if not name and not server.is_shell_endpoint:
         return None
 
     profile = read_profile(name or "default")
     if profile is None:
         if name:
-            raise CommandFailed(
-                f"the profile {name} (AWS_PROFILE) does not exist: correct it, or pass --config"
-            )
+            raise CommandFailed(f"the profile {name} does not exist: correct AWS_PROFILE, or pass --config")
         return None
 
     are_for_server = server.is_shell_endpoint or server.has_address(profile.get("endpoint_url", ""))

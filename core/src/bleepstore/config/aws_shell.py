@@ -35,6 +35,16 @@ def shell_endpoint() -> str | None:
     return None
 
 
+def shell_identity() -> str:
+    """The shell's access key, or the name of a profile that stores none. Empty if it names neither."""
+    if access_key := os.environ.get("AWS_ACCESS_KEY_ID", "").strip():
+        return access_key
+    if name := profile_name():
+        with suppress(ConfigError):
+            return (read_profile(name) or {}).get("aws_access_key_id") or name
+    return name
+
+
 def profile_name() -> str:
     """Empty if the shell names no profile."""
     return os.environ.get("AWS_PROFILE") or os.environ.get("AWS_DEFAULT_PROFILE", "")
@@ -67,14 +77,14 @@ def _section(variable: str, default: str, name: str) -> dict[str, str] | None:
     return None
 
 
-def aws_endpoints(setting: Callable[[str], Any], *, is_gateway: bool) -> list[str]:
-    """The ``endpoint_url`` of each part of a server that calls AWS. If it is empty, the shell's applies."""
+def aws_sections(setting: Callable[[str], Any], *, is_gateway: bool) -> list[str]:
+    """The sections of the parts of a server that call AWS. The shell has what they do not set."""
     is_used = {
         "storage.aws": is_gateway,
         "backup.aws": str(setting("backup.to") or "").startswith("s3://"),
         "encryption.aws": setting("encryption.kms") == "aws",
     }
-    return [setting(f"{name}.endpoint_url") or "" for name in is_used if is_used[name]]
+    return [name for name in is_used if is_used[name]]
 
 
 def origin(url: str) -> tuple[str, str | None, int] | None:

@@ -9,11 +9,12 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
+import os
 import re
 from pathlib import Path
 from typing import Any
 
-from bleepstore.config.aws_shell import aws_endpoints, origin, shell_endpoint
+from bleepstore.config.aws_shell import aws_sections, origin, shell_endpoint, shell_identity
 from bleepstore.config.data_directory import DATABASE, ROOT_DIR, SQLITE_PATH, database_path
 from bleepstore.config.server_records.run_file import address_settings
 from bleepstore.objects.encryption.root_key_requirement import requires_root_key
@@ -49,7 +50,7 @@ def note_address(settings: Settings, port: int) -> None:
         "configuration": settings.server.configuration_file,
         "settings": _recorded_settings(settings, database.parent.absolute()),
         "requires_root_key": requires_root_key(settings),
-        "aws_origins": _aws_origins(settings),
+        **_aws_record(settings),
     }
     content = json.dumps(document).encode()
     try:
@@ -61,13 +62,19 @@ def note_address(settings: Settings, port: int) -> None:
             note.unlink()
 
 
-def _aws_origins(settings: Settings) -> list[tuple[Any, ...]]:
-    """Scheme, host and port of the endpoints for the SDK of AWS. A whole URL can contain a password."""
-    endpoints = aws_endpoints(
-        lambda name: _value(settings, name), is_gateway=settings.storage.backend == "aws"
-    )
-    origins = [origin(endpoint or shell_endpoint() or "") for endpoint in endpoints]
-    return [one for one in origins if one is not None]
+def _aws_record(settings: Settings) -> dict[str, Any]:
+    """The endpoints and the keys for the SDK of AWS, by which a command recognizes the server's variables."""
+    sections = aws_sections(lambda name: _value(settings, name), is_gateway=settings.storage.backend == "aws")
+    urls = [_value(settings, f"{name}.endpoint_url") or shell_endpoint() or "" for name in sections]
+    keys = [_value(settings, f"{name}.access_key") or "" for name in sections]
+    return {
+        "aws_origins": [*filter(None, map(origin, urls))],  # a whole URL can contain a password
+        "aws_identities": [_mark(key) for key in (*keys, shell_identity())] if sections else [],
+    }
+
+
+def _mark(identity: str) -> str:
+    return hashlib.sha256(os.fsencode(identity)).hexdigest()[:16]
 
 
 def _recorded_settings(settings: Settings, directory: Path) -> dict[str, tuple[Any, str]]:
@@ -156,6 +163,15 @@ def read_aws_origins(directory: Path) -> list[tuple[Any, ...]] | None:
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
         return [tuple(one) for one in json.loads((directory / NOTE).read_bytes())["aws_origins"]]
     return None
+
+
+def had_other_identity(directory: Path) -> bool:
+    """Whether the last server called AWS, and this shell has keys or a profile that it did not have."""
+    if identity := shell_identity():
+        with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+            recorded = json.loads((directory / NOTE).read_bytes())["aws_identities"]
+            return bool(recorded) and _mark(identity) not in recorded
+    return False
 
 
 def read_setting(directory: Path, name: str) -> Any:
