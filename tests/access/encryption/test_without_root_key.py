@@ -198,7 +198,7 @@ def test_imported_public_policy_does_not_publish_sse_kms_objects(start, tmp_path
 
 def test_public_policy_waits_until_plain_copies_of_sse_kms_objects_are_deleted(start, tmp_path):
     source = start()
-    bucket = public_bucket_with_a_secret(source)
+    bucket = public_bucket_with_a_secret(source, versions=True)
     store = encrypting_server(tmp_path / "store")
     command = (
         "import",
@@ -217,9 +217,15 @@ def test_public_policy_waits_until_plain_copies_of_sse_kms_objects_are_deleted(s
         store.start()
         assert httpx.get(f"{store.url}/{bucket}/secret").status_code == 403
         store.s3.delete_object(Bucket=bucket, Key="secret")
+        run(*command, "--settings", status=1, environ=SOURCE_KEYS)
+        store.s3.delete_object(Bucket=bucket, Key="secret", VersionId="null")
         run(*command, "--settings", environ=SOURCE_KEYS)
         assert httpx.get(f"{store.url}/{bucket}/secret").status_code == 400
         assert httpx.get(f"{store.url}/{bucket}/public").status_code == 200
+
+        source.s3.put_object(Bucket=bucket, Key="later", Body=b"secret", **MODES["kms"])
+        run(*command, environ=SOURCE_KEYS)
+        assert httpx.get(f"{store.url}/{bucket}/later").status_code == 400
     finally:
         store.kill()
 

@@ -76,18 +76,28 @@ async def all_rows(
             return
 
 
-async def older_versions(services: Services, bucket: BucketRecord, *, prefix: str = "") -> int:
-    """Count the versions of objects that are not the latest. Delete markers do not count."""
-    older = 0
+async def all_versions(
+    services: Services, bucket: BucketRecord, *, prefix: str = ""
+) -> AsyncIterator[VersionEntry]:
+    """Yield the versions of objects with this prefix, without delete markers."""
     after = ("", "")
-    while VERSIONING in bucket.documents:
+    while True:
         page = await services.metadata.list_versions(
             bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
         )
         for entry in page.entries:
             assert isinstance(entry, VersionEntry)
             after = entry.key, place_id(entry.seq)
-            older += not (entry.is_latest or entry.marker)
+            if not entry.marker:
+                yield entry
         if not page.truncated:
-            break
+            return
+
+
+async def older_versions(services: Services, bucket: BucketRecord, *, prefix: str = "") -> int:
+    """Count the versions of objects that are not the latest. Delete markers do not count."""
+    older = 0
+    if VERSIONING in bucket.documents:
+        async for entry in all_versions(services, bucket, prefix=prefix):
+            older += not entry.is_latest
     return older

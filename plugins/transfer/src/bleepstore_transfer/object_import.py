@@ -13,6 +13,7 @@ from collections.abc import AsyncGenerator, Collection
 from contextlib import aclosing, nullcontext, suppress
 from dataclasses import replace
 
+from bleepstore.auth.policies.public_buckets import is_public
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
@@ -207,8 +208,7 @@ class Importer:
         attributes = opened.attributes
         if not opened.has_class:
             attributes = replace(attributes, storage_class=bucket.default_storage_class)
-        # Otherwise the copied policy would give it to readers whom the source refuses, such as the public.
-        if opened.has_kms_key and self._copies_policies and not await self._defaults_to_kms(bucket):
+        if opened.has_kms_key and await self._must_request_kms(bucket):
             attributes = replace(attributes, encryption=Encryption(SSE_KMS))
         received = await services.objects.receive(
             ItemBody(item, opened, pieces, self._report.progress),
@@ -245,9 +245,12 @@ class Importer:
             )
         )
 
-    async def _defaults_to_kms(self, bucket: BucketRecord) -> bool:
+    async def _must_request_kms(self, bucket: BucketRecord) -> bool:
+        """Whether the bucket's default would give an SSE-KMS object to readers whom the source refuses."""
         document = await self._services.metadata.bucket_document(bucket.id, ENCRYPTION)
-        return EncryptionRule.load(document).algorithm in (SSE_KMS, DSSE_KMS)
+        if EncryptionRule.load(document).algorithm in (SSE_KMS, DSSE_KMS):
+            return False
+        return self._copies_policies or await is_public(self._services, bucket)
 
     async def _record_write_times(self) -> None:
         """Ask a cluster once to record the times that undo needs. It refuses if a node lacks the level."""

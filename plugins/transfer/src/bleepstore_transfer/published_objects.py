@@ -8,15 +8,16 @@ from __future__ import annotations
 from bleepstore.auth.policies.bucket_policy import compile_policy
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import ObjectEntry
+from bleepstore.metadata import VersionEntry
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
+from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.upkeep.parallel_work import for_each
-from bleepstore.upkeep.store_listing import all_rows
+from bleepstore.upkeep.store_listing import all_versions
 
 from bleepstore_transfer.s3_endpoint import AT_ONCE, Endpoint, Failed
 
 IS_PLAIN_HERE = (
-    "the source protects it with SSE-KMS, but its copy is plain: delete the copy, and import again"
+    "the source protects it with SSE-KMS, but its copy is plain: delete all its versions, and import again"
 )
 
 
@@ -25,8 +26,8 @@ async def objects_at_risk(services: Services, endpoint: Endpoint, source: str, n
     bucket = await services.metadata.bucket(name)
     found: dict[str, str] = {}
 
-    async def check(entry: ObjectEntry) -> None:
-        _, row = await services.metadata.object(name, entry.key)
+    async def check(entry: VersionEntry) -> None:
+        _, row = await services.metadata.object(name, entry.key, entry.version or NULL_VERSION)
         encryption = row.properties.attributes.encryption if row else None
         if encryption is not None and encryption.algorithm in (SSE_KMS, DSSE_KMS):
             return
@@ -40,7 +41,7 @@ async def objects_at_risk(services: Services, endpoint: Endpoint, source: str, n
             found[entry.key] = IS_PLAIN_HERE
 
     if bucket is not None:
-        await for_each(all_rows(services, bucket), check, at_once=AT_ONCE)
+        await for_each(all_versions(services, bucket), check, at_once=AT_ONCE)
     return found
 
 
@@ -51,4 +52,4 @@ async def could_publish_earlier_copies(services: Services, name: str, policy: by
     except S3Error:
         return False  # the store refuses it
     bucket = await services.metadata.bucket(name)
-    return is_public and bucket is not None and await anext(all_rows(services, bucket), None) is not None
+    return is_public and bucket is not None and await anext(all_versions(services, bucket), None) is not None
