@@ -115,8 +115,10 @@ def test_lifecycle_rule_deletes_no_file_that_has_changed_since_the_scan(server, 
         write(folder / name)
         server.s3.head_object(Bucket=folder.name, Key=name)
     write(folder / "rewritten", b"new")
-    rules = {"Rules": [{"Status": "Enabled", "Filter": {}, "Expiration": {"Date": "2020-01-01T00:00:00Z"}}]}
-    server.s3.put_bucket_lifecycle_configuration(Bucket=folder.name, LifecycleConfiguration=rules)
+    # The rule selects only the old bytes, because a scan may notice the new ones at any time.
+    only_old = {"ObjectSizeGreaterThan": len(b"new")}
+    rule = {"Status": "Enabled", "Filter": only_old, "Expiration": {"Date": "2020-01-01T00:00:00Z"}}
+    server.s3.put_bucket_lifecycle_configuration(Bucket=folder.name, LifecycleConfiguration={"Rules": [rule]})
     wait_for(lambda: server.log_lines(f"lifecycle of {folder.name}"), "the walk")
     assert [path.name for path in folder.glob("[!.]*")] == ["rewritten"]
 

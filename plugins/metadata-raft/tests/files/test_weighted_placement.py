@@ -49,7 +49,7 @@ def test_slices_follow_the_weights_within_the_limits(weights, zones, replicas, e
     assert placement.is_even == (len(set(expected)) == 1)
 
 
-@settings(max_examples=rounds(8, 40), deadline=None, derandomize=True)
+@settings(max_examples=rounds(8, 40), deadline=None)
 @given(SITES, st.integers(1, 4))
 def test_any_sites_get_their_quotas_and_even_zones(sites, replicas):
     sites = {**sites, "other": Site(4)}
