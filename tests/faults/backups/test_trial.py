@@ -186,7 +186,10 @@ def test_trial_of_a_gateway_sends_only_reads_to_the_cloud(new_server, tmp_path):
     cloud.restart()
 
     trial.run("restore", then=[*backup, "--trial"])
-    assert started_trial(trial).keys(bucket) == ["a", "b", "newer"]
+    # The listing waits for the rescan, which is reported as a problem until it has finished.
+    assert trial.start().keys(bucket) == ["a", "b", "newer"]
+    trial.stop()
+    started_trial(trial)
     assert trial.read(bucket, "a") == b"a"
     refused(trial.s3.put_object, Bucket=bucket, Key="new", Body=b"new")
     refused(trial.s3.delete_object, Bucket=bucket, Key="a")
