@@ -30,7 +30,7 @@ from bleepstore.config.storage_urls import (
     target_section,
     with_urls,
 )
-from bleepstore.config.tree import USER_SETTINGS, SettingsTree
+from bleepstore.config.tree import DECLARATIONS, SettingsTree
 from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.bundled_parts import BUNDLED_PARTS, section_hint
@@ -201,13 +201,13 @@ def load(
     """Load the whole configuration. ``overrides``: values of the command line by dotted path.
 
     ``path``: the configuration file, or its content if it was read before.
-    ``users``: read ``users``, ``groups`` and ``policies``. A client may lack their variables and files.
+    ``users``: read ``buckets``, ``users``, ``groups`` and ``policies``. A client may lack their files.
     ``defaults``: values with the names of their sources. They replace ``MINIO_*`` variables and defaults.
     Raises :class:`ConfigError`.
     """
     choices = choices or Choices()
     tree = SettingsTree(choices.sections, targets=choices.targets, complete=choices.complete)
-    tree.unread = () if users else [at for at in USER_SETTINGS if at in tree.leaves]
+    tree.unread = () if users else [at for at in DECLARATIONS if at in tree.leaves]
     given = (_raw_value(name, value, source) for name, (value, source) in (defaults or {}).items())
     raw = {value.place.at: value for value in given}
     of_minio = {

@@ -18,6 +18,7 @@ from bleepstore.config.parsing.expansion import REFERENCE
 from bleepstore.notifications import TargetSpec
 from bleepstore.secret import Secret
 from bleepstore.settings import (
+    BucketDocument,
     BucketSettings,
     ByteSize,
     Duration,
@@ -138,6 +139,8 @@ def _written_value(kind: Any) -> dict[str, Any]:
         return {"type": "object", "maxProperties": 1, "additionalProperties": _object(kind, "-", {})}
     if kind is PolicyDocument:
         return {"type": ["object", "string"]}
+    if kind is BucketDocument:
+        return {"type": ["array", "object", "string"]}
     if kind is ByteSize:
         return {"type": ["integer", "string"]}
     if kind is Duration:

@@ -18,6 +18,8 @@ from bleepstore.settings import ConfigError, Settings, has_default, settable
 EXTENSIBLE: Collection[KeyPath] = ((), ("storage",), ("metadata",), ("encryption",))
 """Sections to which plugins add sections."""
 USER_SETTINGS: Collection[KeyPath] = (("users",), ("groups",), ("policies",))
+DECLARATIONS: Collection[KeyPath] = (("buckets",), *USER_SETTINGS)
+"""The settings with entries that a start applies to the store."""
 
 
 class SettingsTree:

@@ -303,13 +303,19 @@ class MetricsSettings(HashableValue):
     )
 
 
+class BucketDocument(str):
+    """A configuration of a bucket in the JSON of ``aws s3api``."""
+
+    __slots__ = ()
+
+
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)
 class BucketSettings(HashableValue):
     """An entry of ``buckets`` that has settings."""
 
     name: str = field(metadata={"internal": True})
     public: Literal["off", "read"] = setting(
-        "off", "'read': a bucket policy lets everyone read the objects without a signature."
+        "off", "'read': a policy statement lets everyone read the objects without a signature."
     )
     cors: tuple[str, ...] = setting((), "Origins whose web pages may use the bucket. '*' allows all.")
     quota: ByteSize | None = setting(None, "Maximum size of the bucket, such as 50GiB or 500MB.")
@@ -317,6 +323,18 @@ class BucketSettings(HashableValue):
     keep_deleted: Duration | None = setting(
         None, "How long to keep deleted and replaced objects, in days, such as 30d. Enables versioning."
     )
+    versioning: bool | None = setting(None, "true enables versioning, and false suspends it.")
+    lifecycle: BucketDocument | None = setting(
+        None, "Lifecycle rules: [{prefix: tmp/, expire: 7d}], or the JSON of aws s3api, or its file."
+    )
+    notifications: BucketDocument | None = setting(
+        None,
+        "Event notifications: [{target: NAME, events: [created, removed], prefix: in/, suffix: .jpg}], or "
+        "the JSON of aws s3api, or its file.",
+    )
+    policy: BucketDocument | None = setting(None, "A bucket policy, or the path of a file that contains one.")
+    only_creates: bool = field(default=False, compare=False, metadata={"internal": True})
+    """A command names the bucket. That is not an entry, so it neither keeps nor changes one."""
     initial_policy: str | None = field(default=None, metadata={"internal": True})
     """A valid bucket policy as JSON, which the bucket gets only if this start creates it."""
 
@@ -325,6 +343,8 @@ class BucketSettings(HashableValue):
         days, rest = divmod(self.keep_deleted or DAY, DAY)
         if self.keep_deleted == 0 or rest or days > 36_500:
             raise ValueError(f"keep_deleted: expected 1d to 36500d, found {self.keep_deleted}")
+        if self.keep_deleted is not None and self.versioning is False:
+            raise ValueError("versioning: cannot be false, because keep_deleted needs it")
         for origin in self.cors:
             if origin.count("*") > 1 or origin.endswith("/"):
                 raise ValueError(f"cors: {origin!r} is not an origin, such as https://shop.example or *")
@@ -424,7 +444,8 @@ class Settings(HashableValue):
     buckets: tuple[str | BucketSettings, ...] = setting(
         (),
         "Buckets to create at startup: NAME, NAME:public-read, or {NAME: {public: read, cors: [ORIGIN], "
-        "quota: 50GiB, keep_deleted: 30d}}. They belong to the root account, unless NAME is OWNER/BUCKET.",
+        "quota: 50GiB, keep_deleted: 30d, versioning: true, lifecycle: RULES, notifications: RULES, policy: "
+        "FILE}}. They belong to the root account, unless NAME is OWNER/BUCKET.",
     )
     users: tuple[IamUserSettings, ...] = setting(
         (),

@@ -19,7 +19,15 @@ from bleepstore.config.parsing.file import Base60, ConfigFile, KeyPath, dotted
 from bleepstore.config.parsing.key_mistakes import GUESSABLE, is_variable, key_mistakes
 from bleepstore.interprocess import system
 from bleepstore.secret import Secret, SecretUrl
-from bleepstore.settings import BucketSettings, ByteSize, ConfigError, Duration, has_default
+from bleepstore.settings import (
+    BucketDocument,
+    BucketSettings,
+    ByteSize,
+    ConfigError,
+    Duration,
+    has_default,
+    settable,
+)
 
 MAX_BITS = 64
 COMMAND_LINE = "command line"
@@ -141,6 +149,10 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
         return read_section(value, kind, place)
     if kind is Path:
         return _path(value, place)
+    if kind is BucketDocument:
+        from bleepstore.config.parsing.bucket_documents import read_document  # most servers have none
+
+        return read_document(value, place)
     if kind in (Secret, SecretUrl):
         return kind(_secret(value, place))
     return _plain(value, kind, place)
@@ -362,7 +374,7 @@ def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
     if not isinstance(value, dict):
         raise place.error("expected a section with keys")
     hints = field_types(kind)
-    check_keys(value, [item.name for item in fields(kind) if item.name not in known], place)
+    check_keys(value, [item.name for item in settable(kind) if item.name not in known], place)
     for item in fields(kind):
         if not has_default(item) and item.name not in {**value, **known}:
             raise place.inside(item.name).error("must be set")

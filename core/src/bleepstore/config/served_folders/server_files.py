@@ -17,6 +17,7 @@ from typing import Literal, NamedTuple, TypeAlias
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.config.data_directory import VARIABLES, configured_files, values_in
 from bleepstore.config.environment import SECRETS
+from bleepstore.config.parsing.bucket_documents import ConfiguredDocument
 from bleepstore.config.user_entries import PolicyFile
 from bleepstore.settings import Settings
 from bleepstore.storage.folder_urls import folder_of
@@ -75,6 +76,9 @@ def further_files(settings: Settings, directory: Path, environ: Mapping[str, str
             yield ServerFile(name, path, "place", is_secret=True)  # a plugin may create a folder there
     for name, policy in values_in("", settings, PolicyFile):
         yield ServerFile(name, policy.path)
+    for name, document in values_in("", settings, ConfiguredDocument):
+        if document.path is not None:
+            yield ServerFile(name, document.path)
     key_file = settings.auth.key_file
     if key_file is None or key_file.absolute().parent == directory.absolute():
         yield ServerFile("auth.key_file", Path(f"{directory.absolute()}.key"))  # it would be preferred

@@ -1,0 +1,144 @@
+"""Reads ``lifecycle``, ``notifications`` and ``policy`` of an entry of ``buckets``.
+
+Each becomes the JSON of ``aws s3api``. The checks of the S3 operations need the engines, so they run later.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+from urllib.parse import quote
+
+from bleepstore._time_units import DAY
+from bleepstore.config.parsing.file import KeyPath, read_value, read_yaml
+from bleepstore.config.parsing.setting_values import Place, convert, nearest, read_section
+from bleepstore.settings import BucketDocument, ConfigError, Duration
+from bleepstore.xml.json_form import InvalidJson, from_json
+from bleepstore.xml.shapes import LifecycleConfiguration, NotificationConfiguration
+
+MINIMUM_SIZE = "TransitionDefaultMinimumObjectSize"
+"""A key in the output of ``get-bucket-lifecycle-configuration``, which is a header of the request."""
+EVENTS = {"created": "s3:ObjectCreated:*", "removed": "s3:ObjectRemoved:*"}
+
+
+class ConfiguredDocument(BucketDocument):
+    """A document that knows where it was written."""
+
+    path: Path | None
+    """Its file, if it has its own. Clients of a served folder must not be able to replace that."""
+    places: dict[KeyPath, str]
+    """The beginning of a message about the document, at ``()``, and about each rule or statement."""
+
+
+@dataclass(kw_only=True)
+class _Expiry:
+    expire: Duration
+    prefix: str = ""
+
+
+@dataclass(kw_only=True)
+class _Notification:
+    target: str
+    events: tuple[str, ...]
+    prefix: str = ""
+    suffix: str = ""
+
+
+def read_document(value: Any, place: Place) -> ConfiguredDocument:
+    """Read a section, a list of short rules, a text in JSON, or the name of a file. Raises ConfigError."""
+    setting = place.at[-1]
+    path = None
+    if isinstance(value, str):
+        is_json = value.lstrip().startswith(("{", "["))
+        path = None if is_json else convert(value, Path, place)
+        value, place = _parsed(value, path, place)
+
+    if setting == "policy":
+        value = _policy(value, place)
+        places = dict(_places(value, place))
+    elif isinstance(value, list):
+        key, read_rule = _SHORT_FORMS[setting]
+        places = {(key, f"[{n}]"): place.inside(f"[{n}]") for n in range(len(value))}
+        value = {key: [read_rule(rule, at) for rule, at in zip(value, places.values(), strict=True)]}
+    elif isinstance(value, dict):
+        places = dict(_places(value, place))
+    else:
+        raise place.error("expected a list of rules, the JSON of `aws s3api`, or the name of its file")
+
+    # YAML reads the version of a policy, and the date of a rule, as dates.
+    document = ConfiguredDocument(json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str))
+    document.path = path
+    document.places = {at: inner.with_file() for at, inner in {(): place, **places}.items()}
+    if setting != "policy":
+        _check_shape(setting, json.loads(document), place)
+    return document
+
+
+def _parsed(text: str, path: Path | None, place: Place) -> tuple[Any, Place]:
+    try:
+        value, lines = read_value(text, "the text") if path is None else read_yaml(path)
+    except ConfigError as error:
+        raise place.error(str(error)) from None
+    return value, place if path is None else place.with_lines(lines, path)
+
+
+def _places(document: dict[str, Any], place: Place) -> Iterator[tuple[KeyPath, Place]]:
+    for key, items in document.items():
+        for n in range(len(items)) if isinstance(items, list) else ():
+            yield (key, f"[{n}]"), place.inside(key).inside(f"[{n}]")
+
+
+def _policy(value: Any, place: Place) -> dict[str, Any]:
+    is_cli_output = isinstance(value, dict) and list(value) == ["Policy"] and isinstance(value["Policy"], str)
+    if is_cli_output:
+        value, _ = _parsed(value["Policy"], None, place)
+    if not isinstance(value, dict):
+        raise place.error("expected a policy document, or the name of its file")
+    return value
+
+
+def _check_shape(setting: str, document: dict[str, Any], place: Place) -> None:
+    try:
+        if setting == "lifecycle":
+            document.pop(MINIMUM_SIZE, None)
+            from_json(LifecycleConfiguration, document)
+        else:
+            from_json(NotificationConfiguration, document)
+    except InvalidJson as error:
+        raise replace(place, at=(*place.at, *error.at)).error(str(error)) from None
+
+
+def _expiry_rule(value: Any, place: Place) -> dict[str, Any]:
+    rule: _Expiry = read_section(value, _Expiry, place)
+    days, rest = divmod(rule.expire, DAY)
+    if rest or not days:
+        raise place.inside("expire").wrong("whole days, such as 7d", value["expire"])
+    return {"Status": "Enabled", "Filter": {"Prefix": rule.prefix}, "Expiration": {"Days": days}}
+
+
+def _notification_rule(value: Any, place: Place) -> dict[str, Any]:
+    rule: _Notification = read_section(value, _Notification, place)
+    expected = f"expected {', '.join(EVENTS)}, or the name of an S3 event such as s3:ObjectCreated:Put"
+    if not rule.events:
+        raise place.inside("events").error(expected)
+    for event in rule.events:
+        if event not in EVENTS and not event.startswith("s3:"):
+            raise place.inside("events").error(expected + nearest(event, EVENTS))
+
+    # The feature replaces the name of the target with its ARN.
+    queue: dict[str, Any] = {"QueueArn": rule.target, "Events": [EVENTS.get(e, e) for e in rule.events]}
+    # S3 reads the values of a filter as URL-encoded.
+    filters = {"prefix": rule.prefix, "suffix": rule.suffix}
+    filter_rules = [{"Name": name, "Value": quote(text)} for name, text in filters.items() if text]
+    if filter_rules:
+        queue["Filter"] = {"Key": {"FilterRules": filter_rules}}
+    return queue
+
+
+_SHORT_FORMS: dict[str, tuple[str, Callable[[Any, Place], dict[str, Any]]]] = {
+    "lifecycle": ("Rules", _expiry_rule),
+    "notifications": ("QueueConfigurations", _notification_rule),
+}
