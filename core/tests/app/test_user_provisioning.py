@@ -40,7 +40,7 @@ async def app_with_full_disk(tmp_path, monkeypatch):
         return await apply(engine, command)
 
     monkeypatch.setattr(SqliteEngine, "apply", refuse_users)
-    monkeypatch.setattr("bleepstore.app.provisioning.user_provisioning.RETRY_INTERVAL", 0.01)
+    monkeypatch.setattr("bleepstore.app.provisioning.configured_entries.RETRY_INTERVAL", 0.01)
     app = create_app(SETTINGS, data=tmp_path / "data")
     await app.start()
     yield app

@@ -17,7 +17,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from socket import socket
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeAlias
 
 from bleepstore.admin.call_registry import CallRegistry
 from bleepstore.app.background import BackgroundRunner
@@ -40,13 +40,8 @@ from bleepstore.app.plugins.hooks import StartFailed as StartFailed
 from bleepstore.app.plugins.plugin_manager import Manager
 from bleepstore.app.plugins.plugin_routes import plugin_routes
 from bleepstore.app.plugins.signed_api_handlers import signed_api_handlers
-from bleepstore.app.provisioning.configured_buckets import (
-    check_buckets,
-    provision,
-    provision_unless_full,
-    warn_of_keys,
-)
-from bleepstore.app.provisioning.configured_users import user_provisioning
+from bleepstore.app.provisioning.configured_buckets import check_buckets, warn_of_keys
+from bleepstore.app.provisioning.configured_entries import Provisioning, check_documents
 from bleepstore.app.provisioning.quota_report import report_full_quotas
 from bleepstore.app.routing import SERVER_PATHS, Routing
 from bleepstore.app.settings_warnings import ExposedSecrets, removed_part_warnings, settings_warnings
@@ -58,8 +53,8 @@ from bleepstore.auth.users.default_keys import DefaultKeyGuard
 from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
-from bleepstore.config.built_in_engine import is_trial
-from bleepstore.config.data_directory import CLOUDS, check_system, placed
+from bleepstore.config.built_in_engine import built_in_engine, is_trial
+from bleepstore.config.data_directory import CLOUDS, check_system, database_path, placed
 from bleepstore.config.server_records.server_address import last_server_required_root_key
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
 from bleepstore.http.bodies.request_body import Receive
@@ -123,6 +118,14 @@ Claim: TypeAlias = bool | Literal["forced"]
 log = logging.getLogger("bleepstore")
 
 
+class Checked(NamedTuple):
+    """The result of :meth:`App.check`."""
+
+    warnings: Sequence[str]
+    changes: Sequence[str] | None
+    """What a start would change in the store; ``None`` if that cannot be read."""
+
+
 class App:
     """The server as an ASGI application. One process can hold several."""
 
@@ -161,17 +164,18 @@ class App:
             self.services = services = await self._open_engines()
             guard_clock(services)
             dialect = await self._open_dialect(record=True)
-            context, users = self._context(), await user_provisioning(services)
-            if services.metadata.is_writer:
-                await warn_of_keys(services, key_file=users is None)  # otherwise after the users are applied
+            context = self._context()
+            documents = await check_documents(self._with_expected_dialect(services), has_store=True)
+            entries = await Provisioning.of(services, documents)
             warnings = self._check_settings(services.storage, services.objects)
+            if services.metadata.is_writer:
+                await entries.check_store()
+                await warn_of_keys(services, key_file=entries.users is None)  # or else after they are applied
             for warning in warnings if services.metadata.is_writer else ():
                 log.warning("%s", warning)
             add_folder_advice(services)
             if services.metadata.is_writer and not services.metadata.replicated:
-                await provision_unless_full(services)
-                if users is not None:
-                    await users.attempt()
+                await entries.attempt()  # a node must start even if the others do not answer
             if services.metadata.is_writer and self._settings.storage.backend in CLOUDS:
                 from bleepstore.app.cloud_start import finish_start
 
@@ -186,7 +190,7 @@ class App:
             if not services.metadata.replicated:
                 with contextlib.suppress(MetadataFull, MetadataBusy):  # the background task tries again
                     await self._shared[NewSinks].add(services)
-            checks = [ProblemCheck(name="users of the configuration", run=users.problems)] if users else []
+            checks = [ProblemCheck(name="entries of the configuration", run=entries.problems)]
             checks += [ProblemCheck(name="dialect", run=dialect.problems)] if dialect else []
             secrets = ExposedSecrets(self._settings, self._folder)
             if services.metadata.is_writer:
@@ -195,11 +199,10 @@ class App:
             problems = self._problems_task(context, checks)
             self._entry = entry = self._new_entry(context, dialect)
             self._running.callback(entry.close)
-            first_tasks = [BackgroundTask(name="quotas", run=report_full_quotas)]
-            if services.metadata.replicated:  # a node must start even if the others do not answer
-                first_tasks.insert(0, BackgroundTask(name="provisioning", run=provision))
-            if users is not None:  # on each node: only the node itself knows its configuration
-                first_tasks.insert(0, BackgroundTask(name="users", run=users.run, per="node"))
+            first_tasks = [
+                BackgroundTask(name="provisioning", run=entries.run, per="node"),
+                BackgroundTask(name="quotas", run=report_full_quotas),
+            ]
             if dialect is not None:
                 first_tasks.insert(
                     0, BackgroundTask(name="dialect", run=dialect.record_in_cluster, per="node")
@@ -214,8 +217,8 @@ class App:
             background.start()
             self._running.push_async_callback(background.stop)
 
-    def check(self) -> Sequence[str]:
-        """Run the checks of :meth:`start` that need no store, for ``config check``. Returns warnings.
+    def check(self) -> Checked:
+        """Run the checks of :meth:`start` for ``config check``, and find what it would change in the store.
 
         The engines are built, but not started. Raises CommandFailed.
         """
@@ -229,11 +232,39 @@ class App:
         except START_FAULTS as error:
             file = getattr(error.__cause__, "filename", None)
             if file is not None and not os.path.lexists(file):
-                return ()  # ``check_files`` warns of it: CI checks a configuration without its certificates
+                # ``check_files`` warns of it: CI checks a configuration without its certificates.
+                return Checked((), None)
             raise StartFailed(str(error)) from error
         if self._settings.server.for_tests:
             check_engines_for_tests(self._settings, metadata, storage)
-        return self._check_settings(storage, objects)
+        warnings = self._check_settings(storage, objects)
+        return Checked(warnings, asyncio.run(self._preview(metadata, storage, objects)))
+
+    async def _preview(
+        self, unopened: MetadataEngine, storage: StorageBackend, objects: ObjectStore
+    ) -> Sequence[str] | None:
+        """Check the entries, and list their changes if the store is readable. Raises ConfigError."""
+        database = database_path(self._settings)
+        if database is not None and os.path.isfile(database):  # noqa: ASYNC240, PTH113
+            with contextlib.suppress(MetadataFailed, MetadataUnavailable):
+                async with built_in_engine().open_read_only(database, in_use=True) as (metadata, _):
+                    services = await self._new_services(metadata, storage, objects, record=False)
+                    self.services = services = replace(services, is_trial=is_trial(database))
+                    await self._open_dialect(record=False)
+                    documents = await check_documents(self._with_expected_dialect(services), has_store=True)
+                    return await (await Provisioning.of(services, documents)).preview()
+        services = self._services_for(unopened, storage, objects, record=False)
+        await check_documents(self._with_expected_dialect(services), has_store=False)
+        return None
+
+    def _with_expected_dialect(self, services: Services) -> Services:
+        """The services with the dialect of the settings, which a cluster records only after its start."""
+        name = self._settings.server.dialect
+        if services.dialect is not None or not name:
+            return services
+        from bleepstore.app.store_dialect import named_dialect
+
+        return replace(services, dialect=named_dialect(self._hooks, name))
 
     def _check_settings(self, storage: StorageBackend, objects: ObjectStore) -> Sequence[str]:
         """Check that the backend can honor the settings, and return warnings. Raises ConfigError."""
@@ -352,10 +383,22 @@ class App:
             await metadata.start()
         await self._bind_served_bucket(metadata, storage, serves=record)
         await self._start_objects(objects, claim)
+        return await self._new_services(metadata, storage, objects, record=record)
+
+    async def _new_services(
+        self, metadata: MetadataEngine, storage: StorageBackend, objects: ObjectStore, *, record: bool
+    ) -> Services:
+        """The services for open metadata, with the ids that it has for the accounts."""
         auth = await fill_account_ids(
             self._configured.auth, metadata, new_id=new_id, clock=clock, record=record
         )
-        self._settings = settings = replace(self._configured, auth=auth)
+        self._settings = replace(self._configured, auth=auth)
+        return self._services_for(metadata, storage, objects, record=record)
+
+    def _services_for(
+        self, metadata: MetadataEngine, storage: StorageBackend, objects: ObjectStore, *, record: bool
+    ) -> Services:
+        settings = self._settings
         context = self._context()
         accounts = ConfiguredAccounts(settings.auth)
         key_file = KeyFile(settings.auth.key_file, self._folder)
@@ -366,6 +409,7 @@ class App:
         lenient = not record  # commands need no authorization
         authenticators = self._hooks.all("authenticators", Authenticator, lenient=lenient, context=context)
         self._shared.update({type(registry): registry for registry in self._hooks.registries(context)})
+        self._shared[Hooks] = self._hooks
         iam_api = self._hooks.iam_api()
         if iam_api is not None:
             self._shared[IamApi] = iam_api
@@ -385,7 +429,7 @@ class App:
             application=self if record else None,
             shared=self._shared,
             disabled_features=self._hooks.disabled_features,
-            is_trial=trial is not None,
+            is_trial=self._hooks.trial is not None,
         )
 
     async def _start_objects(self, objects: ObjectStore, claim: Claim) -> None:

@@ -36,6 +36,7 @@ from bleepstore.upkeep.used_documents import buckets_with, wait_until_used
 
 if TYPE_CHECKING:
     from bleepstore.admin_calls import CallSpec
+    from bleepstore.metadata import BucketRecord
     from bleepstore.metrics import MetricSource
 
 
@@ -94,6 +95,12 @@ class Feature:
     def configuration(self) -> Any:
         """The ``Configuration`` or ``IdentifiedConfigurations`` of a feature that has a sub-resource."""
         return import_at_first_use(f"{self._package}.operations").CONFIGURATION
+
+    async def check_declared(self, services: Services, bucket: BucketRecord, document: Any) -> bytes | None:
+        """What to store for an option of ``buckets`` in the JSON of ``aws s3api``. Raises S3Error."""
+        check = import_at_first_use(f"{self._package}.checks").check_declared
+        stored: bytes | None = await check(services, bucket, document)
+        return stored
 
     def task(self, run: Callable[[Services], Awaitable[None]]) -> BackgroundTask:
         """A background task that calls ``run`` as soon as a bucket has one of its documents."""

@@ -37,6 +37,11 @@ def check_dialect_names(hooks: Hooks, server: ServerSettings) -> None:
             _build(hooks, name, f"server.{at} is {name!r}")
 
 
+def named_dialect(hooks: Hooks, name: str) -> Dialect | None:
+    """The dialect for a value of ``server.dialect``. Raises StartFailed."""
+    return None if name == AWS else _build(hooks, name, f"server.dialect is {name!r}")
+
+
 def _build(hooks: Hooks, name: str, subject: str) -> Dialect:
     """Build the named dialect. Raises StartFailed with a message that begins with ``subject``."""
     of_plugins = hooks.by_plugin("dialects", DialectSpec)

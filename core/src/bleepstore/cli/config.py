@@ -86,11 +86,18 @@ def _check(options: Namespace) -> None:
             warnings += map(loaded.with_source, exclusion_warnings)
         if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
             check_exposed_files(loaded.settings, Sources(config=options.config))
-        warnings += App(node_settings, plugins.manager).check()
+        checked = App(node_settings, plugins.manager).check()
+    warnings += checked.warnings
+    has_options = any(not isinstance(entry, str) for entry in loaded.settings.buckets)
+    if checked.changes is None and (has_options or loaded.settings.users):
+        notes.append(
+            f"no store can be read at {database}, so changes are not shown; data_dir names the store"
+        )
     name = loaded.path or "no file"
     has_failed = options.strict and warnings
     print_outcome(
-        {"file": loaded.path and str(loaded.path), "warnings": warnings},
+        {"file": loaded.path and str(loaded.path), "warnings": warnings, "changes": checked.changes},
+        *(f"change: {change}" for change in checked.changes or ()),
         *(f"warning: {warning}" for warning in warnings),
         *(f"note: {note}" for note in notes),
         *([] if has_failed else [f"{name}: ok"]),

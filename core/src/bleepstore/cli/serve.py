@@ -20,7 +20,7 @@ from bleepstore.config.data_directory import CLOUDS, FILES
 from bleepstore.config.loader import disabled_plugins, find_file
 from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, bucket
 from bleepstore.config.storage_urls import read_url
-from bleepstore.settings import ConfigError, Settings
+from bleepstore.settings import BucketSettings, ConfigError, Settings
 from bleepstore.terminal import print_result
 from bleepstore.user_input.bucket_addresses import whole_bucket
 
@@ -80,7 +80,11 @@ class Serve(Launcher):
         """The backend that ``--files`` selects."""
         self.json_logs = options.json_logs
         place = Place(("--bucket",), lambda _: "command line")
-        self._buckets = tuple(bucket(name, place) for name in options.bucket)
+        entries = (bucket(name, place) for name in options.bucket)
+        self._buckets = tuple(
+            BucketSettings(name=entry, only_creates=True) if isinstance(entry, str) else entry
+            for entry in entries
+        )
 
     def sources(self) -> Sources:
         options = self._options

@@ -44,8 +44,12 @@ class BuiltInEngine(Protocol):
     async def other_parts(self, database: Path, blobs: Collection[str]) -> list[str]:
         """All blobs of the multipart objects that use one of these. Raises MetadataUnavailable."""
 
-    def open_read_only(self, database: Path) -> AbstractAsyncContextManager[tuple[MetadataEngine, Path]]:
+    def open_read_only(
+        self, database: Path, *, in_use: bool = False
+    ) -> AbstractAsyncContextManager[tuple[MetadataEngine, Path]]:
         """Open a database that no server uses. The caller has checked its schema. Raises MetadataFailed.
+
+        ``in_use``: a server may use it. Then each read sees the latest state.
 
         It yields an engine, and a file with the whole database, including the content of its log.
         """

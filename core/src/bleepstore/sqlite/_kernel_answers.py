@@ -97,10 +97,13 @@ async def other_parts(database: Path, blobs: Collection[str]) -> list[str]:
 
 
 @contextlib.asynccontextmanager
-async def open_read_only(database: Path) -> AsyncIterator[tuple[MetadataEngine, Path]]:
+async def open_read_only(
+    database: Path, *, in_use: bool = False
+) -> AsyncIterator[tuple[MetadataEngine, Path]]:
     from bleepstore.sqlite.snapshot import SnapshotEngine
 
     engine = SnapshotEngine(database, "", is_checked=True)
+    engine.may_be_served = in_use
     try:
         await engine.attach()
         yield engine, engine.database

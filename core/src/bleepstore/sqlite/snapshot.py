@@ -19,6 +19,7 @@ from bleepstore.metadata import MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import Command
 from bleepstore.sqlite.claims import check_unclaimed
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
+from bleepstore.sqlite.directory_locks import has_writer
 from bleepstore.sqlite.integrity import with_remedy
 from bleepstore.sqlite.maintenance.database_measures import checksum_measures
 from bleepstore.sqlite.moved_database import BACKUP_MARKER
@@ -49,6 +50,8 @@ class SnapshotEngine(SqliteReads):
     fresh = False
     read_only = True
     holder = "snapshot"
+    may_be_served = False
+    """Whether to read a database that a server on this machine uses, instead of refusing it."""
     database: Path
     """A file with the whole database, from :meth:`attach` until :meth:`stop`."""
 
@@ -75,9 +78,11 @@ class SnapshotEngine(SqliteReads):
 
         try:
             self._check_backup()
-            self._hold()
+            is_served = self.may_be_served and has_writer(self._path.with_name(f"{self._path.name}-writer"))
+            if not is_served:
+                self._hold()
             scratch = self._open.enter_context(private_folder())
-            self.database = database = self._whole(scratch)
+            self.database = database = self._path if is_served else self._whole(scratch)
             self._horizon = ReadHorizon(scratch / "readers", self.holder)
             self._open.callback(self._horizon.close)
             self._scan = Scan(database)

@@ -51,11 +51,14 @@ async def kept_days(services: Services, bucket: int) -> int | None:
     return None if setting is None or setting.off else setting.days
 
 
-async def keep_deleted(services: Services, bucket: int, days: int | None) -> None:
+async def keep_deleted(
+    services: Services, bucket: int, days: int | None, *, stays_versioned: bool = False
+) -> None:
     """Change the setting of a bucket; ``None`` turns it off.
 
     Existing versions are then still removed after their days. If versioning was already enabled before the
     setting, it stays enabled instead, and all versions are kept. An interrupted call can be repeated.
+    ``stays_versioned``: versioning is wanted even without the setting.
 
     Raises S3Error NotImplemented if the storage backend keeps no versions.
     """
@@ -67,13 +70,14 @@ async def keep_deleted(services: Services, bucket: int, days: int | None) -> Non
         if not services.objects.keeps_versions:
             raise S3Error("NotImplemented", NO_VERSIONS)
         suspends = not is_versioned or (before is not None and before.suspends and not before.off)
+        suspends = suspends and not stays_versioned
         await _put(services, bucket, KEEP_DELETED, _body(KeepDeleted(days=days, suspends=suspends)))
         if not is_versioned:
             await _put(services, bucket, VERSIONING, ENABLED)
     elif before is not None and not before.off:
         # Versioning cannot be suspended in a bucket with object lock, nor in one that replication uses.
         needs = [await services.metadata.bucket_document(bucket, name) for name in (OBJECT_LOCK, TRACKED)]
-        if before.suspends and needs == [None, None]:
+        if before.suspends and not stays_versioned and needs == [None, None]:
             await _put(services, bucket, VERSIONING, b"Suspended")
             off = KeepDeleted(days=before.days, suspends=True, off=True)
             await _put(services, bucket, KEEP_DELETED, _body(off))

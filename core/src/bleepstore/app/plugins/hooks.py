@@ -185,6 +185,10 @@ class Hooks:
             ),
         )
 
+    def feature(self, name: str) -> Any:
+        """The ``Feature`` with this name. It must not be among :attr:`disabled_features`."""
+        return self._manager.get_plugin(name)
+
     def iam_api(self) -> IamApi | None:
         """The API of the plugin ``iam``, if that is enabled."""
         # The plugin cannot register it in its start hook, because commands need it and do not call that.

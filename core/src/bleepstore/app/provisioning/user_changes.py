@@ -6,6 +6,9 @@ The store remembers what was applied, in a document next to each record::
     configured/group/writers   the same without "groups" and "keys"
     configured/policy/lake     {"id": ..., "document": ...}
 
+Each also has the ``source`` of its entry. ``removed`` marks an entry whose removal was applied, and
+``disabled`` says that the removal has disabled its user or group.
+
 Only the differences from that document are applied, so changes that were made with IAM stay. ``keys`` has
 only access keys. The record of a key has the mark ``configured``, and is compared with the configuration.
 """
@@ -16,9 +19,17 @@ import json
 import logging
 from collections.abc import Sequence, Set
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any, TypeVar
 
+from bleepstore.app.provisioning.entry_sources import Undeclared, is_present, source_of
+from bleepstore.app.provisioning.policy_statements import read_policy, statement_changes
+from bleepstore.app.provisioning.removed_users import (
+    KINDS,
+    SETTINGS,
+    current_name,
+    grants_something,
+    without_allows,
+)
 from bleepstore.auth.iam_rules import MAX_VERSIONS, new_id, record_needs_key_level
 from bleepstore.auth.users.built_in_policies import MANAGED
 from bleepstore.auth.users.iam_records import (
@@ -29,16 +40,17 @@ from bleepstore.auth.users.iam_records import (
     PolicyRecord,
     UserRecord,
     VersionRecord,
+    attached_arn,
     key_document,
     use_document,
 )
 from bleepstore.auth.users.key_file import KeyFileUnusable
 from bleepstore.auth.users.stored_users import APPLIED, StoredUsers
-from bleepstore.config.user_checks import expiry_of, grants_of
+from bleepstore.config.user_checks import INLINE_POLICY, expiry_of, grants_of
 from bleepstore.exchange import Services
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import PutIamDocuments
-from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT
+from bleepstore.metadata.commands.store_commands import KEY_LEVEL_DOCUMENT, WATCH_LEVEL_DOCUMENT
 from bleepstore.settings import AccessKeySettings, GroupSettings, IamUserSettings
 
 N = TypeVar("N", bound=Named)
@@ -49,14 +61,20 @@ log = logging.getLogger("bleepstore")
 class EntryChange:
     """The changes for one entry. :meth:`commit` writes all or none of them."""
 
-    def __init__(self, services: Services) -> None:
+    def __init__(self, services: Services, *, is_preview: bool = False) -> None:
+        """``is_preview``: the changes will not be committed, so no key file may be created for them."""
         self._services = services
+        self._is_preview = is_preview
+        assert isinstance(services.users, StoredUsers)
+        self._users = services.users
         self._now = services.clock()
         self._read_bodies: dict[str, bytes | None] = {}
         self._unchanged: dict[str, int] = {}
         self._documents: dict[str, bytes | None] = {}
-        self._lines: list[tuple[int, str]] = []
+        self.lines: list[tuple[int, str]] = []
         """Level and text of the lines that are logged after the commit."""
+        self._described: set[str] = set()
+        """The ids of the records for which a line describes a change."""
         self.taken_keys: dict[str, str] = {}
         """The access keys that were left out, and the users who have them."""
 
@@ -65,13 +83,16 @@ class EntryChange:
         version = VersionRecord(id="v1", created=self._now, document=document)
         new = PolicyRecord(name=name, id=new_id("ANPA"), created=self._now, versions=[version])
         policy, applied = await self._open(new)
-        needs_version = document not in (applied.get("document"), policy.text)
-        if needs_version:
-            policy.last += 1
-            policy.default = f"v{policy.last}"
-            policy.versions.append(replace(version, id=policy.default))
-            policy.versions = policy.versions[-MAX_VERSIONS:]  # the oldest versions are dropped
+        if document not in (applied.get("document"), policy.text):
+            self._log_statements(policy, policy.text, document)
+            self._add_version(policy, document)
         self._close(policy, {"document": document})
+
+    def _add_version(self, policy: PolicyRecord, document: str) -> None:
+        policy.last += 1
+        policy.default = f"v{policy.last}"
+        policy.versions.append(VersionRecord(id=policy.default, created=self._now, document=document))
+        policy.versions = policy.versions[-MAX_VERSIONS:]  # the oldest versions are dropped
 
     async def group(self, name: str) -> None:
         new = GroupRecord(name=name, id=new_id("AGPA"), created=self._now)
@@ -87,7 +108,13 @@ class EntryChange:
 
         groups = [await self._existing(GroupRecord, name) for name in entry.groups]
         wanted["groups"] = sorted({group.id for group in groups})
-        user.groups = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
+        memberships = _merged(user.groups, applied.get("groups", ()), wanted["groups"])
+        if applied and (changed := set(user.groups) ^ set(memberships)):
+            names = {group.id: group.name for group in (*await self._users.groups(changed), *groups)}
+            for id in sorted(changed & names.keys()):
+                verb = "joins" if id in memberships else "leaves"
+                self._log(logging.INFO, user, f"{verb} the group {names[id]}")
+        user.groups = memberships
 
         listed = {key.access_key for key in entry.key_pairs}
         await self._remove_unlisted_keys(user, all_keys)
@@ -100,27 +127,59 @@ class EntryChange:
         wanted["keys"] = sorted(listed - self.taken_keys.keys())
         self._close(user, wanted)
 
-    async def forget(self, name: str) -> Named | None:
-        """Delete the document ``name`` with applied values if its user, group or policy was deleted.
+    async def remove(self, name: str) -> Undeclared | None:
+        """Apply the removal of the entry with a document name such as ``user/app``.
 
-        Returns that record if it still exists.
+        Returns the entry instead if it still grants something, but may not have been removed on purpose.
         """
-        record_name = name.removeprefix(APPLIED)
-        kinds: tuple[type[Named], ...] = (UserRecord, GroupRecord, PolicyRecord)
-        kind = next((kind for kind in kinds if record_name.startswith(kind.document(""))), None)
-        if kind is None:
+        body = await self._read(APPLIED + name)
+        if body is None or self._services.is_trial:
             return None
-        applied = await self._read(name)
-        if applied is None:
+        applied = json.loads(body)
+        record = await self._applied_record(name, applied)
+        if record is None:
+            self._documents[APPLIED + name] = None
+            return None
+        if applied.get("removed"):
             return None
 
-        body = await self._read(record_name)
-        if body is not None:
-            record = kind.load(body)
-            if record.id == json.loads(applied)["id"]:  # a new record can have the name of a deleted one
-                return record
-        self._documents[name] = None
+        setting = SETTINGS[record.kind]
+        source = applied.get("source")
+        is_granting = grants_something(record)
+        if source is None or not is_present(self._services.settings, setting, source):
+            return Undeclared(setting, record.kind, record.name, source) if is_granting else None
+
+        applied["removed"] = True
+        applied.pop("document", None)  # a policy that returns must get its document again
+        if is_granting:
+            if isinstance(record, Entity):
+                record.disabled = applied["disabled"] = True
+                self._log(logging.INFO, record, "is disabled, because its entry was removed")
+            elif isinstance(record, PolicyRecord):
+                self._add_version(record, without_allows(record))
+                self._log(
+                    logging.INFO, record, "keeps only its Deny statements, because its entry was removed"
+                )
+            self._write(record)
+        self._documents[APPLIED + name] = json.dumps(applied, sort_keys=True).encode()
         return None
+
+    async def _applied_record(self, name: str, applied: dict[str, Any]) -> Named | None:
+        """The record that an entry was applied to. A new record can have the name of a deleted one."""
+        kind = KINDS[name.partition("/")[0]]
+        body = await self._read(name)
+        if body is not None and (record := kind.load(body)).id == applied["id"]:
+            return record
+        renamed = await current_name(self._services.metadata, kind, applied["id"])
+        if renamed is None:
+            return None
+        # An entry with the new name may have taken the record over.
+        has_own_entry = json.loads(await self._read(APPLIED + renamed) or b"{}").get("id") == applied["id"]
+        return None if has_own_entry else await self._existing(kind, renamed)
+
+    def changes(self) -> list[str]:
+        """What changes, one line each."""
+        return [text for level, text in self.lines if level == logging.INFO]
 
     async def commit(self) -> None:
         """Store and log the changes.
@@ -132,7 +191,7 @@ class EntryChange:
                 **self._services.stamp(), documents=self._documents, unchanged=self._unchanged
             )
             await self._services.metadata.apply(command)
-        for level, line in self._lines:
+        for level, line in self.lines:
             log.log(level, "%s", line)
 
     # --- documents --------------------------------------------------------------------------------------
@@ -165,28 +224,42 @@ class EntryChange:
             return new, {}
         record = type(new).load(body)
         if applied.get("id") == record.id:
+            if applied.get("disabled") and isinstance(record, Entity) and record.disabled:
+                record.disabled = False
+                self._log(logging.INFO, record, "is enabled, because its entry has returned")
             return record, applied
         self._log(logging.WARNING, record, "already exists; merging the configuration into it")
         return record, {}
 
     def _close(self, record: Named, wanted: dict[str, Any]) -> None:
         name = record.document(record.name)
-        applied = json.dumps({"id": record.id, **wanted}, sort_keys=True).encode()
+        source = source_of(self._services.settings, SETTINGS[record.kind])
+        applied = json.dumps({"id": record.id, "source": source, **wanted}, sort_keys=True).encode()
         if applied != self._read_bodies[APPLIED + name]:
             self._documents[APPLIED + name] = applied
         before = self._read_bodies[name]
         if before is None or type(record).load(before) != record:
             self._write(record)
-            done = "created from the configuration" if before is None else "updated from the configuration"
-            self._log(logging.INFO, record, done)
+            if before is None:
+                self._log(logging.INFO, record, "is created from the configuration")
+            elif record.id not in self._described:
+                self._log(logging.INFO, record, "is updated from the configuration")
 
     def _write(self, record: Named) -> None:
         self._documents[record.document(record.name)] = record.dump()
         if record_needs_key_level(record):
             self._documents[KEY_LEVEL_DOCUMENT] = b""
+        if isinstance(record, Entity) and record.disabled:
+            self._documents[WATCH_LEVEL_DOCUMENT] = b""
+
+    def _log_statements(self, record: Named, before: str | None, after: str | None) -> None:
+        for text in statement_changes(read_policy(before)[1], read_policy(after)[1]):
+            self._log(logging.INFO, record, text)
 
     def _log(self, level: int, record: Named, text: str) -> None:
-        self._lines.append((level, f"{record.kind} {record.name}: {text}"))
+        if level == logging.INFO:
+            self._described.add(record.id)
+        self.lines.append((level, f"{record.kind} {record.name}: {text}"))
 
     # --- permissions ------------------------------------------------------------------------------------
 
@@ -196,11 +269,18 @@ class EntryChange:
         """Apply the policies that differ from ``applied``. Returns the values to remember."""
         grants = grants_of(entry, self._services.settings.policies)
         before = applied.get("inline", {})
+        stored = dict(entity.policies)
         for name in before.keys() - grants.inline.keys():
             entity.policies.pop(name, None)
         for name, text in grants.inline.items():
             if text != before.get(name):
                 entity.policies[name] = text
+        for name in sorted(stored.keys() | entity.policies.keys()) if applied else ():
+            old, new = stored.get(name), entity.policies.get(name)
+            if name == INLINE_POLICY or (old and new):
+                self._log_statements(entity, old, new)
+            else:
+                self._log(logging.INFO, entity, f"{'loses' if old else 'gets'} the policy {name}")
 
         account = self._services.accounts.first.number
         attached = set[str]()
@@ -210,7 +290,11 @@ class EntryChange:
             else:
                 policy = await self._existing(PolicyRecord, name)
                 attached.add(policy.attachment(account))
-        entity.attached = _merged(entity.attached, applied.get("attached", ()), sorted(attached))
+        merged = _merged(entity.attached, applied.get("attached", ()), sorted(attached))
+        for item in sorted(set(entity.attached) ^ set(merged)) if applied else ():
+            verb = "gets" if item in merged else "loses"
+            self._log(logging.INFO, entity, f"{verb} the policy {attached_arn(item).rpartition('/')[2]}")
+        entity.attached = merged
         return {"inline": grants.inline, "attached": sorted(attached)}
 
     # --- keys -------------------------------------------------------------------------------------------
@@ -235,13 +319,12 @@ class EntryChange:
                 self._write(holder)
             self._documents |= {key_document(access_key): None, use_document(access_key): None}
             self._log(
-                logging.INFO, holder, f"removed the access key {access_key}, which its entry no longer lists"
+                logging.INFO, holder, f"loses the access key {access_key}, which its entry no longer lists"
             )
 
     async def _put_key(self, user: UserRecord, pair: AccessKeySettings) -> None:
-        users = self._services.users
+        users = self._users
         document = key_document(pair.access_key)
-        assert isinstance(users, StoredUsers)
         owner = await self._read(document)
         key = next((key for key in user.keys if key.id == pair.access_key), None)
         is_new = key is None
@@ -264,10 +347,16 @@ class EntryChange:
         if is_new or has_new_secret or has_new_limits:
             self._documents[document] = user.name.encode()  # each write ends the key's sessions
 
+        if (has_new_secret or has_new_limits) and not is_new:
+            part = "secret key" if has_new_secret else "expiry or policy"
+            self._log(
+                logging.INFO, user, f"the access key {key.id} gets another {part}, which ends its sessions"
+            )
+
         key.configured = True
         key.expires = expires
         key.policy = policy
-        if stored != pair.secret_key or not key.sealed:
+        if not self._is_preview and (stored != pair.secret_key or not key.sealed):
             key.salt = ""
             key.sealed = ""
             key.made_from = ""

@@ -1,4 +1,4 @@
-"""Applies the users, groups and policies of the configuration once after each start, on each node.
+"""Applies the users, groups and policies of the configuration, and the removal of their entries.
 
 If the store cannot take them, the server runs, reports a problem and tries again. :mod:`.user_changes` has
 the rules for a single entry.
@@ -13,10 +13,11 @@ from functools import partial
 from typing import TypeVar
 
 from bleepstore.app.provisioning.configured_buckets import configured_buckets
+from bleepstore.app.provisioning.entry_sources import Undeclared
+from bleepstore.app.provisioning.removed_users import applied_entries
 from bleepstore.app.provisioning.user_changes import EntryChange
 from bleepstore.auth.policies.named_buckets import NamedBucket
 from bleepstore.auth.users.iam_records import GroupRecord, PolicyRecord, UserRecord
-from bleepstore.auth.users.stored_users import APPLIED
 from bleepstore.config.parsing.file import dotted
 from bleepstore.config.user_checks import check_users
 from bleepstore.exchange import Services
@@ -26,17 +27,10 @@ from bleepstore.settings import ConfigError, GroupSettings, IamUserSettings
 
 T = TypeVar("T")
 
-RETRY_INTERVAL = 1.0
-"""Seconds between two attempts."""
 RACE_ATTEMPTS = 10
 """Attempts for an entry that other nodes change at the same time."""
 RACE_DELAY = 0.05
 """Seconds between these attempts."""
-REMOVED = {
-    "user": "keeps its permissions and keys; to delete it, run `bleepstore user remove {}`",
-    "group": "keeps its permissions and other members; delete it with IAM if you do not need it",
-    "policy": "is kept; delete it with IAM if you do not need it",
-}
 
 log = logging.getLogger("bleepstore")
 
@@ -65,22 +59,32 @@ class UserProvisioning:
         """The access keys of each entry that other users have, with the names of these users."""
         self._fault = ""
         """Why the last attempt failed."""
+        self._has_removed = False
         self._has_reported = False
+        self._undeclared: set[str] = set()
 
-    async def run(self, services: Services) -> None:
-        """The background task. It ends when all entries are applied."""
-        while not await self.attempt():  # noqa: ASYNC110 - nothing announces free space or a node's return
-            await asyncio.sleep(RETRY_INTERVAL)
+    async def undeclared(self) -> list[Undeclared]:
+        """The entries that the configuration lacks, and that a start would not revoke. It writes nothing."""
+        entries = [await EntryChange(self._services).remove(name) for name in await self._removed()]
+        return [entry for entry in entries if entry is not None]
+
+    async def preview(self) -> list[str]:
+        """A line for each change that a start would make. It writes nothing."""
+        # One change for all entries, because later ones read what earlier ones have created.
+        change = EntryChange(self._services, is_preview=True)
+        for name in await self._removed():
+            await change.remove(name)
+        for prepare in self._entries.values():
+            await prepare(change)
+        return change.changes()
 
     async def attempt(self) -> bool:
         """Apply the entries that are not applied yet. Returns whether none is left."""
         metadata = self._services.metadata
         try:
-            if metadata.replicated:
-                await metadata.check()
-        except MetadataUnavailable:
-            return False  # the engine reports that the node has no contact
-        try:
+            if not self._has_removed:
+                await self._apply_removals()
+                self._has_removed = True
             while self._pending:
                 await self._apply(self._pending[0])
                 del self._pending[0]
@@ -118,6 +122,9 @@ class UserProvisioning:
             )
             for key, owner, text in self._conflicts()
         ]
+        for name in sorted(self._undeclared):
+            if undeclared := await EntryChange(services).remove(name):
+                problems.append(undeclared.problem())
         if self._fault:
             text = f"Some configured users, groups or policies have not been applied: {self._fault}."
             remedy = "Fix the cause. The server retries every second, so no restart is needed."
@@ -164,7 +171,6 @@ class UserProvisioning:
         """Log what the operator may not expect."""
         settings = self._services.settings
         users = self._services.users
-        await self._report_removed()
         for _, _, text in self._conflicts():
             log.warning("%s", text)
         buckets = {NamedBucket.parse(bucket.name).name for bucket in configured_buckets(settings)}
@@ -175,23 +181,15 @@ class UserProvisioning:
         if users is not None and (line := await users.unable_to_sign()):
             log.warning("%s", line)
 
-    async def _report_removed(self) -> None:
-        after = ""
-        truncated = True
-        while truncated:
-            page = await self._services.metadata.iam_documents(APPLIED, after=after)
-            truncated = page.truncated
-            for document in page.entries:
-                assert not isinstance(document, str)
-                after = document.name
-                if after.removeprefix(APPLIED) in self._entries:
-                    continue
-                _, record = await self._commit(partial(EntryChange.forget, name=after))
-                if record is not None:
-                    text = REMOVED[record.kind].format(record.name)
-                    log.warning(
-                        "%s %s: is no longer in the configuration, and %s", record.kind, record.name, text
-                    )
+    async def _removed(self) -> list[str]:
+        return [name async for name in applied_entries(self._services.metadata) if name not in self._entries]
+
+    async def _apply_removals(self) -> None:
+        for name in await self._removed():
+            _, undeclared = await self._commit(partial(EntryChange.remove, name=name))
+            if undeclared is not None and name not in self._undeclared:
+                self._undeclared.add(name)
+                log.warning("%s", undeclared.problem().text)
 
     async def _report_buckets(
         self, holder: str, entry: IamUserSettings | GroupSettings, configured: set[str]

@@ -242,7 +242,7 @@ class StoredUsers:
             unusable = [key for key in keys if not (key.configured and key.id in self._configured)]
             if any(key.sealed or not key.configured for key in unusable):
                 names.key_file.append(user.name)
-            if any(key.configured and not key.sealed for key in unusable):
+            if not user.disabled and any(key.configured and not key.sealed for key in unusable):
                 names.configuration.append(user.name)
         return names
 

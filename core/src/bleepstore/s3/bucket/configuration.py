@@ -25,8 +25,7 @@ from typing import Any
 from bleepstore import xml
 from bleepstore._values import HashableValue
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, Reply
-from bleepstore.http.rehearsal_hooks import is_lenient
+from bleepstore.exchange import Exchange, Reply, Services
 from bleepstore.metadata.commands import PutBucketDocument
 from bleepstore.s3.dialect_check import follows_minio
 from bleepstore.s3.documents import XML_TYPE, document, read_text, translate_dialect
@@ -116,11 +115,6 @@ class Configuration(HashableValue):
         return replace(self, check=check)
 
 
-def accepts_invented_targets(x: Exchange) -> bool:
-    """Whether a notification rule may name a queue, topic or function that does not exist."""
-    return is_lenient(x.services)
-
-
-def accepts_minio_rules(x: Exchange) -> bool:
+def accepts_minio_rules(services: Services) -> bool:
     """Whether lifecycle and notification rules may exceed the limits that AWS has and MinIO does not."""
-    return follows_minio(x)
+    return services.dialect is not None and services.dialect.name == "minio"

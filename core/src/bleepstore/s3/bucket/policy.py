@@ -6,17 +6,25 @@ Authority: https://docs.aws.amazon.com/AmazonS3/latest/API/API_PutBucketPolicy.h
 
 from __future__ import annotations
 
+from collections.abc import Set
+from typing import TYPE_CHECKING
+
 from bleepstore.auth.policies.acl_controls import public_access
 from bleepstore.auth.policies.actions import POLICY, POLICY_USERS
 from bleepstore.auth.refusal_reasons import access_denied
 from bleepstore.errors import S3Error
-from bleepstore.exchange import Exchange, Reply
+from bleepstore.exchange import Exchange, Reply, Services
 from bleepstore.http.rehearsal_hooks import is_lenient
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.documents import document, read_body
 from bleepstore.user_input.byte_order_marks import decode_text
 from bleepstore.xml.shapes import PolicyStatus
+
+if TYPE_CHECKING:
+    from bleepstore.auth.policies.policy_language import Policy
+    from bleepstore.auth.policies.policy_users import Binding
 
 
 class _BucketPolicy(Configuration):
@@ -63,26 +71,51 @@ async def _check(x: Exchange, body: bytes) -> bytes:
 
     Raises S3Error MalformedPolicy (also for unsupported elements), AccessDenied (public access is blocked).
     """
-    from bleepstore.auth.policies.bucket_policy import check, no_principal
-    from bleepstore.auth.policies.policy_users import Binding, bind, find_users, may_name_users, unbind_others
+    from bleepstore.auth.policies.bucket_policy import check
+    from bleepstore.auth.policies.policy_users import Binding
+
+    services = x.services
+    bucket = x.loaded_bucket
+    policy = check(body, bucket.name, services.accounts, services.dialect, any_name=is_lenient(services))
+    users = await check_in_store(services, bucket, policy)
+    await prepare_store(services, bucket, policy, body, Binding(users=users), x.now)
+    return body
+
+
+async def check_in_store(
+    services: Services, bucket: BucketRecord, policy: Policy, future_users: Set[str] = frozenset()
+) -> dict[str, str]:
+    """Check that the users of a valid policy exist, and that it may be public. Returns their ids by ARN.
+
+    ``future_users``: ARNs that need not exist yet. Raises S3Error MalformedPolicy, AccessDenied.
+    """
+    from bleepstore.auth.policies.bucket_policy import no_principal
+    from bleepstore.auth.policies.policy_users import find_users
+
+    users = await find_users(services, policy.user_arns)
+    if not is_lenient(services) and (missing := policy.user_arns - users.keys() - future_users):
+        raise no_principal(min(missing))
+    if policy.public and (await public_access(services, bucket)).block_public_policy:
+        raise access_denied("the bucket's public access block refuses public policies (BlockPublicPolicy)")
+    return users
+
+
+async def prepare_store(
+    services: Services, bucket: BucketRecord, policy: Policy, body: bytes, binding: Binding, at: int
+) -> None:
+    """Store what a policy needs before it is put: its feature level, and the ids of its users."""
+    from bleepstore.auth.policies.policy_users import bind, may_name_users, unbind_others
     from bleepstore.s3.bucket.policy_level import level_document
 
-    bucket = x.loaded_bucket
-    any_name = is_lenient(x.services)
-    policy = check(body, bucket.name, x.services.accounts, x.services.dialect, any_name=any_name)
-    users = await find_users(x.services, policy.user_arns)
-    if not any_name and (missing := policy.user_arns - users.keys()):
-        raise no_principal(min(missing))
-    if policy.public and (await public_access(x.services, bucket)).block_public_policy:
-        raise access_denied("the bucket's public access block refuses public policies (BlockPublicPolicy)")
+    metadata = services.metadata
     if marker := level_document(policy, bucket.name):
-        await x.services.metadata.apply(
-            PutIamDocuments(id=x.services.new_id(), at=x.now, documents={marker: b""}, unchanged={})
+        await metadata.apply(
+            PutIamDocuments(id=services.new_id(), at=at, documents={marker: b""}, unchanged={})
         )
-    await unbind_others(x.services, bucket, await BUCKET_POLICY.stored(x), x.now)
+    stored = await metadata.bucket_document(bucket.id, POLICY) if POLICY in bucket.documents else None
+    await unbind_others(services, bucket, stored, at)
     if may_name_users(body):
-        await bind(x.services, bucket, body, Binding(users=users), x.now)
-    return body
+        await bind(services, bucket, body, binding, at)
 
 
 BUCKET_POLICY = _BucketPolicy(

@@ -14,6 +14,8 @@ from bleepstore.s3.bucket.configuration import Configuration
 from bleepstore.s3.other_servers.replica_headers import identity_header
 from bleepstore.xml.shapes import VersioningConfiguration
 
+NO_VERSIONING = "The storage backend of this server does not support versioning."
+
 
 class _BucketVersioning(Configuration):
     async def get(self, x: Exchange) -> Reply:
@@ -32,7 +34,7 @@ async def _check(x: Exchange, requested: VersioningConfiguration) -> bytes:
     if requested.status not in ("Enabled", "Suspended"):
         raise S3Error("IllegalVersioningConfigurationException")
     if not x.services.objects.keeps_versions:
-        raise S3Error("NotImplemented", "The storage backend of this server does not support versioning.")
+        raise S3Error("NotImplemented", NO_VERSIONING)
     return requested.status.encode()
 
 

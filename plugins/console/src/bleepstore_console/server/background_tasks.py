@@ -30,7 +30,7 @@ PURPOSES = {
     "keys": "Protect data keys with the root key",
     "lifecycle": "Apply lifecycle rules",
     "problems": "Look for problems",
-    "provisioning": "Create the buckets of the configuration",
+    "provisioning": "Apply the buckets and users of the configuration",
     "quotas": "Report exceeded quotas",
     "repair": "Copy missing files from other nodes",
     "replication": "Copy buckets to their targets",
@@ -40,7 +40,6 @@ PURPOSES = {
     "scrub": "Check all stored data",
     "transit token": "Renew the token for Vault or OpenBao",
     "uploads": "Remove expired uploads",
-    "users": "Apply the users of the configuration",
 }
 """Tasks of the server and its cluster. Tasks of other plugins are shown with their names."""
 

@@ -7,12 +7,24 @@ https://docs.aws.amazon.com/AmazonS3/latest/userguide/lifecycle-transition-gener
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
+from bleepstore import xml
 from bleepstore._time_units import DAY
+from bleepstore.config.parsing.bucket_documents import MINIMUM_SIZE
 from bleepstore.errors import S3Error
+from bleepstore.exchange import Services
 from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES
+from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.lifecycle_rules import CLASSES, date
+from bleepstore.s3.bucket.configuration import accepts_minio_rules
+from bleepstore.storage import Layout
+from bleepstore.storage._cloud_bucket import served_cloud
+from bleepstore.xml.json_form import from_json
 from bleepstore.xml.shapes import LifecycleConfiguration, LifecycleRule, LifecycleRuleFilter, Tag
+
+from bleepstore_features.lifecycle.stored_form import MINIMUMS, checked_minimum, stored_document
+from bleepstore_features.shared.read_only import why_read_only
 
 MAX_ID_LENGTH = 255
 MAX_PREFIX_BYTES = 1024
@@ -27,6 +39,36 @@ NO_SUCH_CLASS = (
 )
 MIN_DAYS = {"STANDARD_IA": 30, "ONEZONE_IA": 30}
 """Minimum age of an object in days for a transition to this class."""
+
+
+async def check_declared(services: Services, bucket: BucketRecord, document: dict[str, Any]) -> bytes | None:
+    """The document to store for the option ``lifecycle`` of a bucket. Raises S3Error."""
+    values = dict(document)
+    minimum = checked_minimum(values.pop(MINIMUM_SIZE, MINIMUMS[0]))
+    configuration = from_json(LifecycleConfiguration, values)
+    if not configuration.rules:
+        return None
+    check_for_store(services, configuration)
+    return stored_document(minimum, xml.write(configuration))
+
+
+def check_for_store(services: Services, configuration: LifecycleConfiguration) -> None:
+    """Validate a configuration, and check that this store can apply it. Raises S3Error."""
+    check_rules(
+        configuration,
+        classes=services.storage.capabilities.layout is Layout.OPAQUE,
+        archives=services.settings.storage.cold_classes != "refuse",
+        minio=accepts_minio_rules(services),
+    )
+    if not any(rule.status == "Enabled" and rule.expiration is not None for rule in configuration.rules):
+        return
+    if services.objects.is_read_only:
+        reason = why_read_only(services)
+    elif served_cloud(services.storage) is not None:
+        reason = "other programs use this cloud bucket: use the cloud's own lifecycle rules"
+    else:
+        return
+    raise S3Error("AccessDenied", f"No rule can expire objects, because {reason}.")
 
 
 def check_rules(
@@ -49,7 +91,7 @@ def check_rules(
             raise _invalid("Rule ID must be unique. Found same ID for more than one rule")
         seen.add(rule.id or "")
         if rule.status not in ("Enabled", "Disabled"):
-            raise S3Error("MalformedXML")
+            raise S3Error("MalformedXML", "Status must be Enabled or Disabled.")
         _check_filter(rule, minio=minio)
         _check_actions(rule, minio=minio)
         _check_transitions(rule, classes=classes, archives=archives)
@@ -62,13 +104,13 @@ def _invalid(message: str) -> S3Error:
 
 def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
     if (rule.filter is None) == (rule.prefix is None):
-        raise S3Error("MalformedXML")  # a rule has either <Filter> or <Prefix>
+        raise S3Error("MalformedXML", "A rule must have either Filter or Prefix.")
     filtered = rule.filter or LifecycleRuleFilter(prefix=rule.prefix)
     elements = [value for value in vars(filtered).values() if value is not None]
     if len(elements) > 1:
-        raise S3Error("MalformedXML")  # several conditions must be inside <And>
+        raise S3Error("MalformedXML", "Several conditions of a filter must be inside And.")
     if filtered.and_ is not None and all(value in (None, ()) for value in vars(filtered.and_).values()):
-        raise S3Error("MalformedXML")  # an empty <And> would match all objects
+        raise S3Error("MalformedXML", "And must not be empty, because it would match all objects.")
 
     conditions = filtered.and_ or filtered
     if filtered.and_:
@@ -105,7 +147,7 @@ def _check_filter(rule: LifecycleRule, *, minio: bool) -> None:
         raise S3Error("InvalidRequest", f"AbortIncompleteMultipartUpload cannot be specified with {what}.")
     removes_markers = rule.expiration is not None and rule.expiration.expired_object_delete_marker
     if removes_markers and has_tags_or_size:
-        raise S3Error("MalformedXML")
+        raise S3Error("MalformedXML", "ExpiredObjectDeleteMarker cannot be specified with tags or sizes.")
 
 
 def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
@@ -120,19 +162,19 @@ def _check_actions(rule: LifecycleRule, *, minio: bool) -> None:
         has_several = len(timed) + bool(markers) > 1
         is_empty = not timed and markers is None
         if has_several or is_empty:
-            raise S3Error("MalformedXML")
+            raise S3Error("MalformedXML", "Expiration needs one of Days, Date and ExpiredObjectDeleteMarker.")
         _check_days(expiration.days, "'Days' for Expiration action")
         _check_date(expiration.date)
     if noncurrent is not None:
         days = noncurrent.noncurrent_days
         newer = noncurrent.newer_noncurrent_versions
         if days is None and newer is None:
-            raise S3Error("MalformedXML")
+            raise S3Error("MalformedXML", "NoncurrentVersionExpiration needs NoncurrentDays.")
         _check_days(days, "'NoncurrentDays' for NoncurrentVersionExpiration action")
         _check_newer(newer, MAX_NEWER_VERSIONS_AT_MINIO if minio else MAX_NEWER_VERSIONS)
     if abort is not None:
         if abort.days_after_initiation is None:
-            raise S3Error("MalformedXML")
+            raise S3Error("MalformedXML", "AbortIncompleteMultipartUpload needs DaysAfterInitiation.")
         name = "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action"
         _check_days(abort.days_after_initiation, name)
 
@@ -143,7 +185,7 @@ def _check_transitions(rule: LifecycleRule, *, classes: bool, archives: bool) ->
     for storage_class, days, moment in changes:
         has_exactly_one_time = (days is None) != (moment is None)
         if not has_exactly_one_time or storage_class is None:
-            raise S3Error("MalformedXML")
+            raise S3Error("MalformedXML", "A transition needs a StorageClass, and either days or a date.")
         if storage_class not in TARGETS:
             code = "MalformedXML" if storage_class in ("", *CLASSES) else "NotImplemented"
             raise S3Error(code, NO_SUCH_CLASS.format(storage_class[:100]))

@@ -14,15 +14,21 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import combinations
+from typing import Any
 
+from bleepstore import xml
 from bleepstore.auth.refusal_reasons import refuse_session
+from bleepstore.config.parsing.setting_values import nearest
 from bleepstore.errors import S3Error, invalid_argument
-from bleepstore.exchange import Exchange
+from bleepstore.exchange import Exchange, Services
+from bleepstore.http.rehearsal_hooks import is_lenient
+from bleepstore.metadata import BucketRecord
 from bleepstore.s3.authorization import authorize_again
-from bleepstore.s3.bucket.configuration import accepts_invented_targets, accepts_minio_rules
+from bleepstore.s3.bucket.configuration import accepts_minio_rules
 from bleepstore.shares import ACCOUNT
 from bleepstore.turns import in_turns
 from bleepstore.upkeep.event_delivery import NewSinks
+from bleepstore.xml.json_form import from_json
 from bleepstore.xml.shapes import (
     FilterRule,
     LambdaFunctionConfiguration,
@@ -103,32 +109,65 @@ _REPEATED_RULE = (
 log = logging.getLogger("bleepstore.s3")
 
 
-async def check(x: Exchange, requested: NotificationConfiguration) -> NotificationConfiguration | None:
-    is_lenient = accepts_invented_targets(x)
+async def check_declared(services: Services, bucket: BucketRecord, document: dict[str, Any]) -> bytes | None:
+    """The document to store for the option ``notifications`` of a bucket. Raises S3Error.
+
+    It tests no target, because the server must start before them.
+    """
+    requested = from_json(NotificationConfiguration, document)
+    if not _has_rules(services, requested):
+        return None
+    targets = services.settings.notifications.targets
+    for queue in requested.queue_configurations:
+        name = queue.queue_arn or ""
+        if name in targets:
+            queue.queue_arn = f"arn:bleepstore:sqs::{name}:{targets[name].type}"
+        elif not name.startswith("arn:"):
+            message = f"notifications.targets has no target {name!r}{nearest(name, targets)}"
+            raise invalid_argument(message, "Queue", name)
+    await _check_for_bucket(services, bucket, requested)
+    return xml.write(requested)
+
+
+def _has_rules(services: Services, requested: NotificationConfiguration) -> bool:
     has_bridge = requested.event_bridge_configuration is not None
-    if has_bridge and not is_lenient:
+    if has_bridge and not is_lenient(services):
         message = (
             "This server does not support EventBridge. Remove EventBridgeConfiguration, and add a "
             "QueueConfiguration with the ARN of a notification target on this server."
         )
         raise S3Error("NotImplemented", message)
+    return has_bridge or bool(target_configurations(requested))
+
+
+async def _check_for_bucket(
+    services: Services, bucket: BucketRecord, requested: NotificationConfiguration
+) -> dict[str, str]:
+    """Check the rules, and that the bucket may use their targets. Returns :func:`_target_names`."""
+    await _check_rules(requested, minio=accepts_minio_rules(services))
+    targets = Targets.of(services)
     configurations = target_configurations(requested)
-    if not (configurations or has_bridge):
-        return None
-    refuse_session(x.identity, "configure notifications")
-    await _check_rules(requested, minio=accepts_minio_rules(x))
-    targets = Targets.of(x.services)
-    arns = (arn_of(one) for one in configurations if not (is_lenient and _is_invented(targets, one)))
+    arns = (
+        arn_of(one) for one in configurations if not (is_lenient(services) and _is_invented(targets, one))
+    )
     names = _target_names(targets, arns)
-    if closed := [arn for name, arn in names.items() if not is_source(x.services, name, x.loaded_bucket)]:
+    if closed := [arn for name, arn in names.items() if not is_source(services, name, bucket)]:
         reason = "the bucket is not one of the target's sources: ask the server's operator to add it"
         raise _invalid_targets(closed, reason)
+    return names
+
+
+async def check(x: Exchange, requested: NotificationConfiguration) -> NotificationConfiguration | None:
+    if not _has_rules(x.services, requested):
+        return None
+    refuse_session(x.identity, "configure notifications")
+    names = await _check_for_bucket(x.services, x.loaded_bucket, requested)
     if new_sinks := x.services.shared.get(NewSinks):  # a node of a cluster does not do this at its start
         await new_sinks.add(x.services)
     if x.headers.get(SKIP_VALIDATION, "").lower() != "true":
         await _test_in_turn(x, names)
         await authorize_again(x)  # a target can take seconds to answer
-    for one in configurations:
+    for one in target_configurations(requested):
         one.id = one.id or x.services.new_id()
     return requested
 
@@ -229,7 +268,7 @@ async def _check_rules(configuration: NotificationConfiguration, *, minio: bool 
 
 def _check_events(events: Sequence[str]) -> None:
     if not events:
-        raise S3Error("MalformedXML")
+        raise S3Error("MalformedXML", "A notification configuration needs at least one event.")
     for event in events:
         if event.startswith(_MINIO_EVENTS):
             message = f"The MinIO event {event[:100]} is not implemented. Use S3 event names."

@@ -15,7 +15,7 @@ from typing import Any
 from bleepstore.backups.needed_files import KEY_FILE_INSIDE
 from bleepstore.interprocess import system
 from bleepstore.serving import Launcher, Sources, run_server
-from bleepstore.settings import ConfigError, Settings
+from bleepstore.settings import BucketSettings, ConfigError, Settings
 from bleepstore.sqlite.unused_store import configured_buckets, lock_path
 from bleepstore.terminal import DONE, print_result
 
@@ -154,11 +154,11 @@ class Server(Launcher):
             settings = replace(settings, auth=replace(settings.auth, key_file=key_file))
             sources["auth.key_file"] = SOURCE
         configured = configured_buckets(settings)  # they can have another owner
-        added = (name for name in self._folders.buckets if name not in configured)
-        defaults = (bucket for bucket in self._bitnami.buckets if bucket.name not in configured)
+        named = (*(BucketSettings(name=name) for name in self._folders.buckets), *self._bitnami.buckets)
+        added = (replace(bucket, only_creates=True) for bucket in named if bucket.name not in configured)
         if settings.metadata.engine == "sqlite":
             sources[FOLDERS] = str(self._directory.absolute())
-        return replace(settings, buckets=(*settings.buckets, *added, *defaults), sources=sources)
+        return replace(settings, buckets=(*settings.buckets, *added), sources=sources)
 
     def starting(self, settings: Settings) -> None:
         unread = (name for name in self._variables.ignored() if name not in self._bitnami.read)

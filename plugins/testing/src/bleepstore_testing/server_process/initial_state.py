@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from bleepstore.app.background import BackgroundRunner
-from bleepstore.app.provisioning.configured_buckets import provision
+from bleepstore.app.provisioning.configured_entries import provision
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
@@ -78,7 +78,7 @@ class _Resets:
             try:
                 await _clear_store(services)
                 await _clear_memory(services)
-                await _apply_settings(services)
+                await provision(services)
             finally:
                 background.start(after=TASK_DELAY)
         return Reply(status=204)
@@ -126,15 +126,6 @@ async def _clear_memory(services: Services) -> None:
         services.problems.resolve(problem.kind, problem.subject)
     if processes := services.shared.get(Processes):
         processes.set_log_level(0)
-
-
-async def _apply_settings(services: Services) -> None:
-    settings = services.settings
-    await provision(services)
-    if settings.users or settings.groups or settings.policies:
-        from bleepstore.app.provisioning.user_provisioning import UserProvisioning
-
-        await UserProvisioning(services).attempt()
 
 
 plugin = InitialStatePlugin()
