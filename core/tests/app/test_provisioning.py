@@ -179,11 +179,12 @@ async def test_start_keeps_changes_made_with_the_api(start: Any) -> None:
         assert used.max_objects == 7
 
 
-async def test_bucket_removed_from_the_configuration_is_unchanged(start: Any) -> None:
+async def test_bucket_that_a_program_removes_becomes_private(start: Any) -> None:
     async with start(public="read") as client:
         await client.signed("PUT", "/images/cat", content=b"meow")
     async with start("other") as client:
-        assert (await client.get("/images/cat")).content == b"meow"
+        assert (await client.get("/images/cat")).status_code == 403
+        assert (await client.signed("GET", "/images/cat")).content == b"meow"
 
 
 async def test_recreated_bucket_is_configured_again(start: Any) -> None:

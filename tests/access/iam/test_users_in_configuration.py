@@ -6,6 +6,7 @@ import sqlite3
 from contextlib import closing
 
 import pytest
+from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.sqlite.stored_keys import source_keys
 
 from tests.support.accounts import FIRST, Account
@@ -146,15 +147,13 @@ def test_removed_right_is_removed_and_right_from_iam_stays(store, granted):
     assert re.search("user app: .*no permissions", store.log)
 
 
-def test_changed_managed_policy_gets_a_new_version_and_removed_one_is_logged(store):
+def test_changed_managed_policy_gets_a_new_version(store):
     store.start(entry(rights=["some", "read-only:logs"]), policies={"some": allow("s3:PutObject")})
     assert re.search("user app: .*bucket logs.* not exist", store.log)
     store.start(entry(rights=["some"]), policies={"some": allow("s3:ListBucket")})
     assert store.put(APP) == DENIED
     assert store.list(APP) == ""
     assert store.client("iam").list_policies(Scope="Local")["Policies"][0]["DefaultVersionId"] == "v2"
-    store.start(entry())
-    assert "policy some: is no longer" in store.log
 
 
 @pytest.mark.full
@@ -185,16 +184,15 @@ def test_disabled_key_and_detached_right_stay_and_deleted_user_returns(store):
     assert store.list(APP) == ""
 
 
-def test_removed_user_is_logged_and_signs_only_with_a_sealed_secret(any_store):
+def test_removed_user_cannot_sign_and_is_no_problem(any_store):
     store = any_store
     store.start(entry(rights=["read-only"]))
+    session = store.session(APP)
     store.start()
-    is_sealed = store.key_file.exists()
-    assert "user app: is no longer" in store.log
-    assert store.list(APP) == ("" if is_sealed else UNKNOWN)
-    assert ("can no longer sign" in store.log) != is_sealed
-    kinds = [problem["kind"] for problem in problems(store.server) if problem["kind"].startswith("user")]
-    assert kinds == ([] if is_sealed else ["user-not-configured"])
+    assert "user app: is disabled" in store.log
+    assert store.list(APP) == UNKNOWN
+    assert store.list(session) != ""
+    assert [problem for problem in problems(store.server) if problem["kind"].startswith("user")] == []
 
 
 def test_lost_key_file_is_repaired_and_sessions_stay(store):
@@ -203,9 +201,9 @@ def test_lost_key_file_is_repaired_and_sessions_stay(store):
     store.key_file.unlink()
     assert problems(store.server, "user-key-file") == []
     store.start(entry(rights=["read-only"]))
-    store.start()  # now only the new seal has the secret
     assert store.list(APP) == ""
     assert store.list(session) == ""
+    assert source_keys(store.server.data / "metadata.db") <= KeyFile(store.key_file, None).names()
 
 
 def test_user_from_iam_is_extended_and_its_lost_key_file_is_not_replaced(store):

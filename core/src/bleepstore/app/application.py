@@ -54,8 +54,11 @@ from bleepstore.auth.users.iam_api import IamApi
 from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import built_in_engine, is_trial
-from bleepstore.config.data_directory import CLOUDS, check_system, database_path, placed
-from bleepstore.config.server_records.server_address import last_server_required_root_key
+from bleepstore.config.data_directory import CLOUDS, check_system, placed
+from bleepstore.config.server_records.server_address import (
+    database_of_configuration,
+    last_server_required_root_key,
+)
 from bleepstore.exchange import AddressResolver, Authenticator, Authorizer, Services, SharedState
 from bleepstore.http.bodies.request_body import Receive
 from bleepstore.http.identifiers import random_digits
@@ -244,8 +247,9 @@ class App:
         self, unopened: MetadataEngine, storage: StorageBackend, objects: ObjectStore
     ) -> Sequence[str] | None:
         """Check the entries, and list their changes if the store is readable. Raises ConfigError."""
-        database = database_path(self._settings)
+        database = database_of_configuration(self._settings)
         if database is not None and os.path.isfile(database):  # noqa: ASYNC240, PTH113
+            self._folder = database.parent
             with contextlib.suppress(MetadataFailed, MetadataUnavailable):
                 async with built_in_engine().open_read_only(database, in_use=True) as (metadata, _):
                     services = await self._new_services(metadata, storage, objects, record=False)

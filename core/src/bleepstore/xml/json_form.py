@@ -28,7 +28,8 @@ class InvalidJson(ValueError):
 
 def from_json(shape: type[T], value: Any, at: tuple[str, ...] = ()) -> T:
     """The shape with these values. An unknown key is an error. Raises InvalidJson."""
-    known = {_key(element): element for element in elements(shape)}
+    kind: type = shape
+    known = {_key(element): element for element in elements(kind)}
     if not isinstance(value, dict):
         raise InvalidJson(at, f"expected a section with the keys {', '.join(known)}")
     fields = {}
@@ -63,7 +64,7 @@ def _item(element: Element, value: Any, at: tuple[str, ...]) -> Any:
         return from_json(element.kind, value, at)
     if type(value) is not element.kind:
         raise InvalidJson(at, f"expected {_EXPECTED[element.kind]}")
-    return _timestamp(value, at) if element.field == "date" else value
+    return _timestamp(str(value), at) if element.field == "date" else value
 
 
 def _timestamp(text: str, at: tuple[str, ...]) -> str:

@@ -23,7 +23,7 @@ from bleepstore._time_units import DAY
 from bleepstore.app.provisioning import policy_statements as statements
 from bleepstore.app.provisioning.bucket_rules import RULE_KINDS, content_of, cors_rule, in_days
 from bleepstore.app.provisioning.configured_buckets import APPLIED
-from bleepstore.app.provisioning.declared_documents import place_of
+from bleepstore.app.provisioning.declared_documents import error_text, place_of
 from bleepstore.app.provisioning.entry_sources import Undeclared, is_present, source_of
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.errors import S3Error
@@ -212,7 +212,7 @@ class BucketChange:
         except S3Error as error:
             assert self._entry is not None
             option = "policy" if self._has_changed("policy") and declared else "public"
-            self.errors.append(f"{place_of(self._entry, option)}: {error.message} ({error.code})")
+            self.errors.append(f"{place_of(self._entry, option)}: {error_text(error)}")
             return
         if change.is_needed:
             self._steps.append(partial(change.commit, partial(self._put, POLICY)))

@@ -142,6 +142,7 @@ class Provisioning:
         try:
             if metadata.replicated:
                 await metadata.check()
+                await metadata.current()  # an outdated record could make a changed entry look applied
         except MetadataUnavailable:
             return False  # the engine reports that the node has no contact
         # Users come first, because the policies of buckets name them.

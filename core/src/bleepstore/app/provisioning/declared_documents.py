@@ -67,7 +67,7 @@ async def declared_documents(
         try:
             body = await check(document)
         except (S3Error, InvalidJson) as error:
-            faults = await _invalid_rules(check, document) or {(): _text(error)}
+            faults = await _invalid_rules(check, document) or {(): error_text(error)}
             errors += dict.fromkeys(f"{place_of(entry, option, at)}: {fault}" for at, fault in faults.items())
         else:
             if body is not None:
@@ -113,11 +113,13 @@ async def _invalid_rules(check: _Check, document: dict[str, Any]) -> dict[tuple[
         try:
             await check({**others, key: [rule]})
         except (S3Error, InvalidJson) as error:
-            faults[key, f"[{n}]"] = _text(error)
+            faults[key, f"[{n}]"] = error_text(error)
     return faults
 
 
-def _text(error: S3Error | InvalidJson) -> str:
+def error_text(error: S3Error | InvalidJson) -> str:
     if isinstance(error, InvalidJson):
         return f"{'.'.join(error.at)}: {error}"
-    return f"{error.message.removesuffix('.')} ({error.code})"
+    # Clients get neither the reason of a refusal nor the detail in the message.
+    parts = (error.message.removesuffix("."), error.elements.get("Detail"), *getattr(error, "__notes__", ()))
+    return f"{': '.join(filter(None, parts))} ({error.code})"

@@ -34,10 +34,10 @@ async def applied_entries(metadata: MetadataEngine) -> AsyncIterator[str]:
 
 
 async def current_name(metadata: MetadataEngine, kind: type[Named], id: str) -> str | None:
-    """The document name of a record that may have been renamed; ``None`` if it was deleted."""
+    """The name of a record that may have been renamed; ``None`` if it was deleted."""
     async for record in all_of(kind, metadata, naming=id):
         if record.id == id:
-            return record.document(record.name)
+            return record.name
     return None
 
 

@@ -174,7 +174,9 @@ class EntryChange:
         if renamed is None:
             return None
         # An entry with the new name may have taken the record over.
-        has_own_entry = json.loads(await self._read(APPLIED + renamed) or b"{}").get("id") == applied["id"]
+        has_own_entry = (
+            json.loads(await self._read(APPLIED + kind.document(renamed)) or b"{}").get("id") == applied["id"]
+        )
         return None if has_own_entry else await self._existing(kind, renamed)
 
     def changes(self) -> list[str]:

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from bleepstore.config.aws_shell import aws_sections, origin, shell_endpoint, shell_identity
-from bleepstore.config.data_directory import DATABASE, ROOT_DIR, SQLITE_PATH, database_path
+from bleepstore.config.data_directory import DATABASE, ROOT_DIR, SQLITE_PATH, database_path, is_located
 from bleepstore.config.server_records.run_file import address_settings
 from bleepstore.objects.encryption.root_key_requirement import requires_root_key
 from bleepstore.settings import Settings
@@ -156,6 +156,19 @@ def read_address(directory: Path) -> tuple[dict[str, Any], str]:
         document = json.loads((directory / NOTE).read_bytes())
         return dict(document["address"]), str(document["configuration"])
     return {}, ""
+
+
+def database_of_configuration(settings: Settings) -> Path | None:
+    """The configured database, or else the one in ``./DIR`` that `serve DIR` last served with this file."""
+    database = database_path(settings)
+    file = settings.server.configuration_file
+    if is_located(settings) or not file:
+        return database
+    with contextlib.suppress(OSError):
+        directories = [path for path in Path().iterdir() if read_address(path)[1] == file]
+        if len(directories) == 1:
+            return directories[0] / DATABASE
+    return database
 
 
 def read_aws_origins(directory: Path) -> list[tuple[Any, ...]] | None:
