@@ -194,11 +194,18 @@ def rekey(server):
     assert run_command("rekey", server.data, "--config", server.configure()).returncode == 1
 
 
-def query(server):
+def select_all(server):
     formats = {"InputSerialization": {"CSV": {}}, "OutputSerialization": {"CSV": {}}}
     arguments = {"Expression": "SELECT * FROM S3Object", "ExpressionType": "SQL", **formats}
+    reply = server.s3.select_object_content(Bucket="bucket", Key="source", **arguments)
+    # A slow query reports its error inside the stream, and botocore then leaves the connection open.
+    with closing(reply["Payload"]) as events:
+        return list(events)
+
+
+def query(server):
     with pytest.raises(ClientError):
-        list(server.s3.select_object_content(Bucket="bucket", Key="source", **arguments)["Payload"])
+        select_all(server)
 
 
 @pytest.mark.parametrize(("read", "damage"), [(export, flip), (rekey, flip), (query, Path.unlink)])
