@@ -12,7 +12,7 @@ import functools
 import http.client
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -44,7 +44,10 @@ def excuse(error: BaseException, statement: str = "") -> str | None:
     """What excuses an exception that was raised by this statement."""
     if isinstance(error, BaseExceptionGroup):
         excuses = {excuse(each) for each in error.exceptions}
-        return None if None in excuses else sorted(map(str, excuses))[0]
+        if None in excuses:
+            return None
+        # "left open" needs no check of the server, so it must not stand for another excuse.
+        return min(map(str, excuses - {LEFT_OPEN}), default=LEFT_OPEN)
     if type(error) is RuntimeError and error.__cause__ is not None:  # it only adds what was awaited
         return excuse(error.__cause__)
     if isinstance(error, OSError) and error.errno == errno.EADDRINUSE:
@@ -79,17 +82,23 @@ def _evidence(item: pytest.Item, report: pytest.TestReport, error: BaseException
                     yield log.read().decode(errors="replace")
 
 
+def _shows_server_fault(item: pytest.Item, report: pytest.TestReport, error: BaseException) -> bool:
+    return _answered_5xx or any(map(DAMNING.search, _evidence(item, report, error)))
+
+
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[Any]) -> Iterator[None]:
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[Any]) -> Generator[None, Any, Any]:
     """Add the excuse to the report, which may be on its way to another process."""
     global _answered_5xx
     report = yield
     if report.failed:
         report.excuse = None
         info = call.excinfo
-        if info is not None and not _answered_5xx and NEVER not in item.path.parents:
+        if info is not None and NEVER not in item.path.parents:
             report.excuse = excuse(info.value, str(info.traceback[-1].statement))
-            if report.excuse and any(map(DAMNING.search, _evidence(item, report, info.value))):
+            # pytest raises the warning only after the code of a step has passed, so it hides no failure.
+            is_harmless = report.excuse == LEFT_OPEN
+            if report.excuse and not is_harmless and _shows_server_fault(item, report, info.value):
                 report.excuse = None
     if call.when == "teardown":
         _answered_5xx = False

@@ -68,6 +68,27 @@ def test_port():
 def test_left_open():
     once("left", socket.socket)
 
+@pytest.mark.filterwarnings("error")
+def test_left_open_beside_an_expected_error():
+    ask(500)
+    print("InternalError")
+    once("expected", socket.socket)
+
+@pytest.mark.filterwarnings("error")
+def test_left_open_and_wrong_bytes():
+    def fail():
+        socket.socket()
+        assert b"one" == b"two"
+    once("both", fail)
+
+def test_left_open_and_late_after_an_error():
+    def fail():
+        ask(503)
+        warning = pytest.PytestUnraisableExceptionWarning()
+        warning.__cause__ = ResourceWarning()
+        raise ExceptionGroup("two failures", [warning, TimeoutError()])
+    once("group", fail)
+
 def test_wrong_bytes():
     def compare():
         assert b"one" == b"two"
@@ -159,6 +180,19 @@ def test_wrong_results_fail_even_if_they_pass_again(run) -> None:
         *(f"{excused}: test_it.py::test_{name}" for name in wrong),
         "flaky: test_it.py::test_timeout",
     ]
+
+
+def test_socket_left_open_is_flaky_in_a_test_that_expects_a_server_error(run) -> None:
+    code, lines = run("left_open_beside_an_expected_error")
+    assert code == 0
+    assert lines[-1] == "flaky: test_it.py::test_left_open_beside_an_expected_error"
+
+
+@pytest.mark.parametrize("name", ["left_open_and_wrong_bytes", "left_open_and_late_after_an_error"])
+def test_socket_left_open_excuses_no_other_failure(run, name: str) -> None:
+    code, lines = run(name)
+    assert code == 1
+    assert lines[-1] == f"failed, and passing once more is no excuse: test_it.py::test_{name}"
 
 
 def test_test_that_times_out_twice_has_failed(run) -> None:
