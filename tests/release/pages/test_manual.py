@@ -34,7 +34,7 @@ def name(page: Path) -> str:
 
 def with_level(page):
     """CI runs the pages that a new user follows first."""
-    is_first = name(page) in ("README.md", "docs/start/quickstart.md")
+    is_first = name(page) in ("README.md", "docs/start/quickstart.md", "docs/use/declare-storage.md")
     return pytest.param(page, marks=() if is_first else pytest.mark.full)
 
 
