@@ -46,7 +46,8 @@ backup:
   region: ""              # for s3://
   credentialsSecret: ""   # its entries become environment variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
 
-# These map to the settings of the same names: see docs/reference/settings.md and docs/secure/users-and-policies.md.
+# These map to the settings of the same names: see docs/use/declare-storage.md. Removing an entry revokes its access.
+# Write a bucket's lifecycle, notifications and policy inline, not as file names.
 buckets: []
 # Give each user `secret: {key: KEY}` or `secret: {name: SECRET, key: KEY}` instead of `secret_key`.
 users: []

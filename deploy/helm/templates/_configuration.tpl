@@ -72,8 +72,9 @@ console:
     {{- $_ := unset . "secret" -}}
   {{- end -}}
 {{- end -}}
-{{- range $name, $value := $values -}}
-  {{- if $value }}{{ $_ := set $settings $name $value }}{{ end -}}
+{{- /* Empty settings are written too: without them, the server takes the last entry's removal for a lost file. */ -}}
+{{- range $name, $empty := dict "buckets" list "users" list "groups" dict "policies" dict -}}
+  {{- $_ := get $values $name | default $empty | set $settings $name -}}
 {{- end -}}
 {{- toYaml $settings -}}
 {{- end }}

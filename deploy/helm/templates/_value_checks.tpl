@@ -30,6 +30,7 @@
 {{- include "bleepstore.checkPlacement" . -}}
 {{- include "bleepstore.checkBackupValues" . -}}
 {{- include "bleepstore.checkReservedSettings" . -}}
+{{- include "bleepstore.checkBucketDocuments" . -}}
 {{- range $number, $user := .Values.users -}}
   {{- range prepend ($user.keys | default list) $user -}}
     {{- if or (hasKey . "secret_key") (not .secret) -}}
@@ -55,6 +56,22 @@
 {{- range .Values.extraVolumes -}}
   {{- if has .name (list "data" "configuration" "secrets" "tmp") -}}
     {{- fail (printf "extraVolumes: the chart already has a volume named %s; choose another name" .name) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* Refuses a file next to the values, which the pods would not find. */}}
+{{- define "bleepstore.checkBucketDocuments" -}}
+{{- range $number, $entry := .Values.buckets -}}
+  {{- range $bucket, $options := kindIs "map" $entry | ternary $entry dict -}}
+    {{- range $option := list "lifecycle" "notifications" "policy" -}}
+      {{- $value := index (kindIs "map" $options | ternary $options dict) $option -}}
+      {{- /* JSON, the absolute path of a mounted file and ${NAME} all work. */ -}}
+      {{- if and (kindIs "string" $value) (not (regexMatch "^\\s*[\\[{/$]" $value)) -}}
+        {{- $path := printf "buckets[%d].%s.%s" $number $bucket $option -}}
+        {{- fail (printf "%s: the pods do not have the file %s; write the document inline" $path $value) -}}
+      {{- end -}}
+    {{- end -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

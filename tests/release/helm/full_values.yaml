@@ -9,6 +9,13 @@ secrets:
 service: {name: minio}
 buckets:
   - lake
+  - uploads:
+      versioning: true
+      lifecycle: [{prefix: tmp/, expire: 7d}]
+      policy:
+        Version: 2012-10-17
+        Statement:
+          - {Effect: Deny, Principal: "*", Action: "s3:DeleteObjectVersion", Resource: "arn:aws:s3:::uploads/*"}
   - reports: {public: read, quota: 50GiB, max_objects: 10000000}
 users:
   - access_key: app

@@ -13,8 +13,11 @@ from botocore.exceptions import ClientError
 
 from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
 from tests.release.helm.rendered_pod import Pod
+from tests.support.notifications import webhook
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
+
+__all__ = ["webhook"]
 
 pytestmark = [pytest.mark.system, pytest.mark.full]
 
@@ -121,6 +124,55 @@ def test_minimal_values_give_a_server_that_writes_only_to_its_volumes(start):
     assert "WARNING" not in (pod.folder / "log").read_text()
 
 
+def test_bucket_options_in_the_values_are_applied(start):
+    pod = start(render({**FULL, "replicas": 1}), 0)
+    pod.wait_until_ready()
+    s3 = pod.s3(*ROOT)
+
+    assert s3.get_bucket_versioning(Bucket="uploads")["Status"] == "Enabled"
+    (rule,) = s3.get_bucket_lifecycle_configuration(Bucket="uploads")["Rules"]
+    assert rule["Expiration"] == {"Days": 7}
+    policy = json.loads(s3.get_bucket_policy(Bucket="uploads")["Policy"])
+    assert policy == FULL["buckets"][1]["uploads"]["policy"]
+
+
+def test_notification_in_the_values_reaches_its_webhook(start, webhook):
+    target = {"type": "webhook", "url": f"http://127.0.0.1:{webhook.server_port}/"}
+    entries = {
+        "buckets": [{"uploads": {"notifications": [{"target": "jobs", "events": ["created"]}]}}],
+        "config": {"notifications": {"targets": {"jobs": target}}},
+        "users": [{"access_key": "app", "secret": {"key": "app"}, "rights": ["read-write"]}],
+    }
+    pod = start(render({**MINIMAL, **entries}), 0)
+    pod.wait_until_ready()
+
+    pod.s3(*APP).put_object(Bucket="uploads", Key="cat.jpg", Body=b"")
+
+    wait_for(lambda: webhook.keys("uploads") == ["cat.jpg"], "the event")
+
+
+@pytest.mark.ci
+def test_removing_the_last_entries_from_the_values_revokes_their_access(start):
+    entries = {
+        "buckets": [{"images": {"public": "read"}}],
+        "users": [{"access_key": "app", "secret": {"key": "app"}, "rights": ["read-write"]}],
+        "groups": FULL["groups"],
+        "policies": FULL["policies"],
+    }
+    pod = start(render({**MINIMAL, **entries}), 0)
+    pod.wait_until_ready()
+    pod.s3(*APP).put_object(Bucket="images", Key="logo", Body=b"")
+    assert pod.get("s3", "/images/logo").status_code == 200
+    pod.stop()
+
+    pod = start(render(MINIMAL), 0)
+    pod.wait_until_ready()
+
+    assert pod.get("s3", "/images/logo").status_code == 403
+    with pytest.raises(ClientError, match="InvalidAccessKeyId"):
+        pod.s3(*APP).put_object(Bucket="images", Key="logo", Body=b"")
+
+
 def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replaced(start):
     objects = render({**FULL, "replicas": 1})
     single = start(objects, 0)
@@ -147,7 +199,7 @@ def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replace
         pod.wait_until_ready()
         pod.s3(*APP).put_object(Bucket="lake", Key=f"after-{number}", Body=b"")
         assert pod.s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
-    wait_for(lambda: bucket_names(pods[0]) == ["added", "lake", "reports"], "new bucket next to the old ones")
+    wait_for(lambda: bucket_names(pods[0]) == ["added", "lake", "reports", "uploads"], "the new bucket")
 
 
 def test_pods_after_the_first_three_found_no_store(start):

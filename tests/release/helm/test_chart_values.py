@@ -56,6 +56,7 @@ INVALID = [
         {"users": [{"access_key": "a", "secret": {"key": "a"}, "keys": [{"access_key": "b"}]}]},
         "key of b must",
     ),
+    ({"buckets": ["a", {"b": {"policy": "b.json"}}]}, "buckets[1].b.policy: the pods do not have the file"),
     ({"users": ["app:a-secret:read-only"]}, "/users/0"),
     (
         {"config": {"auth": {"users": [{"secret_key": "a-secret"}]}}},
@@ -122,6 +123,17 @@ def test_chart_creates_no_secret_claim_or_job_and_nothing_random(full):
 def test_changed_configuration_replaces_the_pods_and_other_service_name_does_not(full):
     assert pod_template(render({**FULL, "buckets": ["other"]})) != pod_template(full)
     assert pod_template(render({**FULL, "service": {"name": "s3"}})) == pod_template(full)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize(
+    "options", ["public-read", None, {"policy": '{"Statement": []}\n'}, {"policy": "/policies/b.json"}]
+)
+def test_bucket_entry_reaches_the_configuration_unchanged(options):
+    objects = render({**MINIMAL, "buckets": [{"b": options}]})
+    assert yaml.safe_load(objects[f"ConfigMap/{NAME}"]["data"]["bleepstore.yaml"])["buckets"] == [
+        {"b": options}
+    ]
 
 
 def test_cluster_starts_together_on_different_machines_and_loses_one_node_at_a_time(full):
