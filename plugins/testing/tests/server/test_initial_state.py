@@ -246,7 +246,7 @@ WITHOUT_RESET = {
     "initial_state resets it": "ActiveFaults BackgroundRunner FailingWork Processes RequestLog",
     "it comes from the settings and the plugins": (
         "AlertTest BackupTask Cleanup ControlRows DueWork Endpoints LocalBackend NewSinks OperationTable "
-        "FilesBackend Pipeline RegionalEndpoints RehearsalHooks RemoteTarget RuleReader Services "
+        "FilesBackend Hooks Pipeline RegionalEndpoints RehearsalHooks RemoteTarget RuleReader Services "
         "SharedMemory SnapshotApi Targets TokenWatch AlertUrls FirstCalls IamApi RemovedParts _AlertTasks"
     ),
     "it depends on iam_seq, or on ids of buckets, which are not used again": (

@@ -19,6 +19,6 @@ def test_test_server_has_all_features_and_no_plugin_of_a_third_party(distributio
     assert {"lifecycle", "notifications", "rehearsal", "transfer", "websites"} <= set(core)
     monkeypatch.setenv("PYTHONPATH", str(distribution("shop-select", plugin="select")))
     names = json.loads(subprocess.check_output([sys.executable, "-c", NAMES]))
-    others = ["backup", "emptying", "event-recording", "initial-state"]
+    others = ["backup", "declaring", "emptying", "event-recording", "initial-state"]
     others += ["local", "minio_compat", "select", "shared-counts"]
     assert names == [*core, *others]

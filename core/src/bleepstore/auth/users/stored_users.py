@@ -45,7 +45,7 @@ class StoredUsers:
         configured: Sequence[IamUserSettings] = (),
     ) -> None:
         # `region` is shown as the region in which a key was last used. `configured` is the setting `users`.
-        self._configured = {key.access_key: key.secret_key for user in configured for key in user.key_pairs}
+        self.configure(configured)
         self._metadata = metadata
         self._region = region
         self._new_id = new_id
@@ -87,6 +87,10 @@ class StoredUsers:
             return None
         policy = PolicyText("the policy of the access key", key.policy) if key.policy else None
         return UserKey(await self._user(record), secret, owner.seq, key.expires, policy)
+
+    def configure(self, users: Sequence[IamUserSettings]) -> None:
+        """Take the secret keys of the setting ``users``."""
+        self._configured = {key.access_key: key.secret_key for user in users for key in user.key_pairs}
 
     def secret_of(self, key: KeyRecord) -> Secret | None:
         """The secret key, from the key file or else the configuration; ``None`` if neither has it."""

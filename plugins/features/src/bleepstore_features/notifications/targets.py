@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from urllib.parse import urlsplit
 
 from bleepstore.auth.policies.named_buckets import is_among_sources
@@ -42,17 +42,19 @@ class Targets:
         self._clock = clock
         self._types: dict[str, str] = {}
         self._arns: dict[str, str] = {}
-        self._settings: dict[str, TargetSettings] = {}
+        self._settings: Mapping[str, TargetSettings] = {}
 
     @classmethod
     def of(cls, services: Services) -> Targets:
         """The targets that requests to this server can name."""
         targets: Targets | None = services.shared.get(Targets)
-        if targets is None:
+        configured = services.settings.notifications.targets
+        # A test server gets other targets with each configuration file.
+        if targets is None or targets._settings != configured:
             targets = services.shared[Targets] = cls(services.clock)
-            for settings in services.settings.notifications.targets.values():
+            targets._settings = configured
+            for settings in configured.values():
                 targets.add(settings.name, settings.type, settings.arn)
-                targets._settings[settings.name] = settings
         return targets
 
     def add(self, name: str, type: str, arn: str = "") -> None:

@@ -29,9 +29,11 @@ class Use:
     """Whether the next outermost use begins with an empty server even if it asks for no reset."""
 
     def has_used_s3(self) -> bool:
-        """Whether the server has got a request since it was new, or has a bucket."""
+        """Whether the server has got a request since it was new, or has an undeclared bucket."""
         server = self.server
-        return server._counts[POSITION] != server._start or "<Name>" in server._request("GET", "")
+        if server._counts[POSITION] != server._start:
+            return True
+        return not server._declared_buckets.issuperset(server._bucket_names())
 
 
 class MockServer:
@@ -60,15 +62,17 @@ class MockServer:
         reset: bool = True,
         remove_data: bool = True,
         protection: Protection | None = None,
+        config: str | None = None,
     ) -> Iterator[Use]:
         """Redirect during a block. Raises AssertionError at its end if a fault has matched no request.
 
         An outermost use without ``reset`` continues with the state of the last one without ``remove_data``.
+        ``config``: the absolute path of a configuration file. Raises ValueError if it cannot be applied.
         """
         __tracebackhide__ = True
         with ExitStack() as stack:
             with self._lock:
-                use = self._begin(strict, is_test=is_test, reset=reset or not self._has_kept_data)
+                use = self._begin(strict, config, is_test=is_test, reset=reset or not self._has_kept_data)
                 use.remove_data = remove_data
                 stack.enter_context(redirected(use.server, protection))
                 self._uses.append(use)
@@ -79,9 +83,17 @@ class MockServer:
         if complaints:
             raise AssertionError(complaints)
 
-    def _begin(self, strict: bool | None, *, is_test: bool, reset: bool) -> Use:
+    def _begin(self, strict: bool | None, config: str | None, *, is_test: bool, reset: bool) -> Use:
         is_inner = any(use.keeps_state for use in self._uses)
         server = self._uses[-1].server if is_inner else self._own_server(reset=reset)
+        if reset and not is_inner:
+            if config or server._config:
+                server._declare(config)
+        elif config not in (None, server._config):
+            raise ValueError(
+                f"{config} cannot be applied, because this mock shares the buckets of another one, which has "
+                f"{server._config or 'no file'}: give the file to that mock"
+            )
         if strict is None:
             strict = bool(self._uses) and self._uses[-1].strict
         self._set_strict(server, strict=strict)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping
 from contextlib import AbstractContextManager
@@ -22,7 +23,8 @@ _OF_SERVER = frozenset(
 """The attributes of the server that an active mock has too."""
 
 _T = TypeVar("_T")
-_Config = Mapping[str, Any]
+_MotoConfig = Mapping[str, Any]
+_Config = _MotoConfig | str | os.PathLike[str]
 
 
 class MockS3:
@@ -39,6 +41,7 @@ class MockS3:
     def __init__(self, *, strict: bool | None = None) -> None:
         self._strict = strict
         self._protection: Protection | None = None
+        self._file: str | None = None
         self._started: list[tuple[AbstractContextManager[Use], Use]] = []
 
     @overload
@@ -69,26 +72,32 @@ class MockS3:
         """Decorate a function or class. Without one, return a new mock.
 
         ``strict=True`` refuses unknown keys, wrong clocks and invented names, as AWS does. By default, a use
-        is lenient unless it is inside a strict one. Of moto's ``config``, only ``passthrough`` has an effect:
-        ``mock_aws`` lets these requests pass. It raises ValueError if it excludes S3. ``reset`` and
-        ``remove_data`` are those of :meth:`start` and :meth:`stop`.
+        is lenient unless it is inside a strict one. ``reset`` and ``remove_data`` are those of :meth:`start`
+        and :meth:`stop`.
+
+        ``config`` is the path of a configuration file, whose ``buckets``, ``users``, ``groups`` and
+        ``policies`` each use begins with. Or it is moto's dictionary, of which only ``passthrough`` has an
+        effect: ``mock_aws`` lets these requests pass. It raises ValueError if it excludes S3.
         """
+        file = self._file
+        if isinstance(config, str | os.PathLike):
+            file = os.path.abspath(config)  # noqa: PTH100 - a test may change the current folder
+            config = None
         _check_config(config, self._name)
         protection = self._protection
         if protection is not None and config is not None:
             protection = _protection_of(config)
         strict = self._strict if strict is None else strict
         if target is not None:
-            use = partial(
-                MOCK_SERVER.use, strict=strict, reset=reset, remove_data=remove_data, protection=protection
-            )
-            return decorate(target, use)
+            use = partial(MOCK_SERVER.use, strict=strict, protection=protection, config=file)
+            return decorate(target, partial(use, reset=reset, remove_data=remove_data))
         if not (reset and remove_data):
             raise TypeError(
                 "without a function to decorate, call start(reset=False) and stop(remove_data=False)"
             )
         mock = MockS3(strict=strict)
         mock._protection = protection
+        mock._file = file
         return mock
 
     def __repr__(self) -> str:
@@ -104,7 +113,9 @@ class MockS3:
 
         With ``reset=False``, it continues with the state that ``stop(remove_data=False)`` has kept.
         """
-        block = MOCK_SERVER.use(strict=self._strict, reset=reset, protection=self._protection)
+        block = MOCK_SERVER.use(
+            strict=self._strict, reset=reset, protection=self._protection, config=self._file
+        )
         use = block.__enter__()
         self._started.append((block, use))
         return use.server
@@ -166,7 +177,7 @@ def _check_config(config: object, mock: str) -> None:
             )
 
 
-def _protection_of(config: _Config) -> Protection:
+def _protection_of(config: _MotoConfig) -> Protection:
     """The protection with the exceptions of a checked ``config``. Raises TypeError and ValueError."""
     core = config.get("core") or {}
     if not core.get("mock_credentials", True):
@@ -186,7 +197,7 @@ def _protection_of(config: _Config) -> Protection:
     return Protection(services=services, urls=urls)
 
 
-def _strings(passthrough: _Config, name: str) -> tuple[str, ...]:
+def _strings(passthrough: _MotoConfig, name: str) -> tuple[str, ...]:
     values = passthrough.get(name) or ()
     if isinstance(values, str) or not all(isinstance(value, str) for value in values):
         raise TypeError(f"config: core.passthrough.{name} must be a list of strings, not {values!r}")

@@ -38,6 +38,8 @@ RECORDED_EVENTS = "recorded-events"
 """Query parameter of ListBuckets that only the test server supports (``server_process.event_recording``)."""
 _INITIAL_STATE = "initial-state"
 """Query parameter of ListBuckets that only the test server supports (``server_process.initial_state``)."""
+_DECLARE = "declare"
+"""Query parameter of ListBuckets (``server_process.declaring``), and the file with its arguments."""
 _MOCK = "mock"
 """The last argument of ``server_process.process`` for the server of ``mock_s3``."""
 _LAUNCHER = str(Path(__file__).parents[1] / "server_process" / "_launcher.py")
@@ -75,6 +77,10 @@ class Server(Rehearsing):
         self._serves_folder = (given.get("storage") or {}).get("backend") == "files"
         super().__init__(obstacle_in(given))
         self._kept: set[str] = set()
+        self._config: str | None = None
+        """The path of the applied configuration file."""
+        self._declared_buckets: set[str] = set()
+        self._declared_keys: dict[str, list[str]] = {}
         for_tests = {} if self._obstacle else {"for_tests": True}
         auth, server = (given.get(name) or {} for name in ("auth", "server"))
         self.access_key = auth.get("access_key", self.access_key)
@@ -170,15 +176,24 @@ class Server(Rehearsing):
             self._process.communicate()
             _remove_folder(self._folder)
 
-    def environment(self) -> Environment:
-        """Variables with which SDKs and the AWS CLI find the server and its keys."""
+    def environment(self, user: str | None = None) -> Environment:
+        """Variables with which SDKs and the AWS CLI find the server and its keys.
+
+        ``user``: the name of a user in the test's configuration file, whose keys replace the root
+        credentials. Raises ValueError if the file has no such user.
+        """
+        if user is not None and user not in self._declared_keys:
+            names = ", ".join(self._declared_keys) or "none"
+            raise ValueError(f"no configuration file of this test has the user {user!r}; its users: {names}")
+        root_keys = self.access_key, self.secret_key
+        access_key, secret_key = root_keys if user is None else self._declared_keys[user]
         of_other_keys = os.environ.keys() & {"AWS_SECURITY_TOKEN", "AWS_CREDENTIAL_EXPIRATION"}
         return Environment(
             dict.fromkeys(of_other_keys, ""),
             AWS_ENDPOINT_URL=self.endpoint,
             AWS_ENDPOINT_URL_S3=self.endpoint,
-            AWS_ACCESS_KEY_ID=self.access_key,
-            AWS_SECRET_ACCESS_KEY=self.secret_key,
+            AWS_ACCESS_KEY_ID=access_key,
+            AWS_SECRET_ACCESS_KEY=secret_key,
             AWS_SESSION_TOKEN="",
             AWS_REGION=self.region,
             AWS_DEFAULT_REGION=self.region,
@@ -246,8 +261,8 @@ class Server(Rehearsing):
     def events(self, bucket: str, arn: str | None = None) -> Events:
         """The events of a bucket since it was first watched, or since it first got notification rules.
 
-        ``arn``: only the events that its rules send to this target. Raises ValueError if no rule has named
-        it, and RuntimeError if the bucket does not exist.
+        ``arn``: only the events that its rules send to the target with this ARN or name. Raises ValueError if
+        no rule has named it, and RuntimeError if the bucket does not exist.
         """
         from bleepstore_testing.server.events import Events
 
@@ -278,9 +293,32 @@ class Server(Rehearsing):
             self._kept.clear()
             self._start = self._counts[POSITION]
             return
-        for name in () if self._serves_folder else re.findall("<Name>(.+?)</Name>", self._request("GET", "")):
+        for name in () if self._serves_folder else self._bucket_names():
             if name not in self._kept:
                 self.delete_bucket(name)
+
+    def _bucket_names(self) -> list[str]:
+        return re.findall("<Name>(.+?)</Name>", self._request("GET", ""))
+
+    def _declare(self, path: str | None) -> None:
+        """Reset the server, delete its users, and apply a configuration file, or none.
+
+        Raises ValueError for a mistake in the file, and RuntimeError if this is not a server for tests.
+        """
+        from bleepstore_testing.server.config_files import write_arguments
+
+        __tracebackhide__ = True
+        if self._obstacle:
+            raise RuntimeError(f"{path} needs a test server: remove the setting {self._obstacle}")
+        self.reset()
+        write_arguments(path, f"{self._folder}/{_DECLARE}")
+        reply = json.loads(self._request("GET", "", {_DECLARE: "true"}))
+        self._config = None if "error" in reply else path
+        self._declared_buckets = set(reply.get("buckets", ()))
+        self._declared_keys = reply.get("keys", {})
+        if "error" in reply:
+            self.reset()  # the file may have been applied in part
+            raise ValueError(reply["error"])
 
     @cached_property
     def _client(self) -> OwnClient:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import takewhile
 from typing import Any, NamedTuple
 
 from bleepstore.auth.regions import location_of
-from bleepstore.event_messages import record
+from bleepstore.event_messages import Format, record
 from bleepstore.events import NOTIFICATION, Event
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
@@ -37,9 +37,17 @@ class RecordedEvent(NamedTuple):
     bucket: BucketRecord
     rules: Sequence[TargetRule]
 
-    def rule_id(self, arn: str) -> str | None:
+    def rule_id(self, arns: Collection[str]) -> str | None:
         """The id of the rule that sends the event to this target, if there is one."""
-        return next((rule.id for rule in self.rules if rule.arn == arn and rule.selects(self.event)), None)
+        return next((rule.id for rule in self.rules if rule.arn in arns and rule.selects(self.event)), None)
+
+
+class Selection(NamedTuple):
+    """The events for one target."""
+
+    arns: Collection[str]
+    """The ARNs by which the rules of the bucket have named it."""
+    format: Format
 
 
 class Recording:
@@ -53,13 +61,21 @@ class Recording:
         self.is_used = False
         """Whether it was read or had a configuration. It then continues if the configuration is removed."""
 
-    def after(self, seq: int, arn: str | None, settings: Settings) -> list[dict[str, Any]]:
-        """The later events, each with ``seq`` and ``record``. With an ARN, only those for that target."""
+    def selection(self, name: str, settings: Settings) -> Selection:
+        """Select a target by its name, or by any of its ARNs."""
+        for target in settings.notifications.targets.values():
+            if name == target.name or name in target.arns:
+                return Selection(self.arns.intersection(target.arns), target.format)
+        return Selection(self.arns & {name}, "aws")
+
+    def after(self, seq: int, target: Selection | None, settings: Settings) -> list[dict[str, Any]]:
+        """The later events, each with ``seq`` and ``record``. With a target, only those for it."""
         events = []
+        format = "aws" if target is None else target.format
         for recorded in takewhile(lambda recorded: recorded.event.seq > seq, reversed(self.events)):
-            if (rule_id := "s3_events" if arn is None else recorded.rule_id(arn)) is not None:
+            if (rule_id := "s3_events" if target is None else recorded.rule_id(target.arns)) is not None:
                 event, bucket, _ = recorded
-                fields = record(event, rule_id, bucket, location_of(settings, bucket), "aws")
+                fields = record(event, rule_id, bucket, location_of(settings, bucket), format)
                 events.append({"seq": event.seq, "record": fields})
         return events[::-1]
 

@@ -13,6 +13,8 @@ import json
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
+from bleepstore.app.provisioning.configured_buckets import configured_buckets
+from bleepstore.auth.policies.named_buckets import NamedBucket
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, ExchangeWrapper, Handler, Reply, Services
 from bleepstore.plugin import API_VERSION, BackgroundTask, Context, hookimpl
@@ -52,6 +54,15 @@ def _recorder(services: Services) -> EventRecorder:
     return recorder
 
 
+async def record_declared(services: Services) -> None:
+    """Record the events of the buckets whose entries have ``notifications``."""
+    for entry in configured_buckets(services.settings):
+        if not entry.notifications:
+            continue
+        if bucket := await services.metadata.bucket(NamedBucket.parse(entry.name).name):
+            await _recorder(services).watch(bucket)
+
+
 async def _collect(services: Services) -> None:
     while True:
         await asyncio.sleep(COLLECT_INTERVAL)
@@ -84,7 +95,8 @@ async def _read(x: Exchange) -> dict[str, Any]:
     if bucket is None:
         raise S3Error("NoSuchBucket", f"The bucket {name} does not exist.", BucketName=name)
     recording = await recorder.watch(bucket)
-    if arn is not None and arn not in recording.arns:
+    selection = None if arn is None else recording.selection(arn, x.services.settings)
+    if selection is not None and not selection.arns:
         named = ", ".join(sorted(recording.arns)) or "no ARN"
         return {
             "unknown": f"no notification rule of {name} has referred to {arn}; its rules have referred to "
@@ -93,7 +105,7 @@ async def _read(x: Exchange) -> dict[str, Any]:
     while True:
         await recorder.collect()
         position = recorder.position
-        events = [] if after == "start" else recording.after(int(after), arn, x.services.settings)
+        events = [] if after == "start" else recording.after(int(after), selection, x.services.settings)
         if events or clock() >= end:
             break
         await asyncio.sleep(POLL_INTERVAL)

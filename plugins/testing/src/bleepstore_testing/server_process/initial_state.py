@@ -27,6 +27,7 @@ from bleepstore_admin.processes import Processes
 from bleepstore_testing.rehearsal.faults.active_faults import ActiveFaults
 from bleepstore_testing.rehearsal.request_log import RequestLog
 from bleepstore_testing.server.server import _INITIAL_STATE
+from bleepstore_testing.server_process.event_recording import record_declared
 
 WRITE_TIMEOUT = 1.0
 """Seconds for which a reset waits for running writes."""
@@ -79,6 +80,7 @@ class _Resets:
                 await _clear_store(services)
                 await _clear_memory(services)
                 await provision(services)
+                await record_declared(services)
             finally:
                 background.start(after=TASK_DELAY)
         return Reply(status=204)

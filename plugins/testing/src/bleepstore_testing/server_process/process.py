@@ -28,12 +28,13 @@ from bleepstore.settings import AuthSettings, MetadataSettings, ServerSettings, 
 from bleepstore.terminal import FAILED, CommandFailed, print_error, print_result
 from importlib_metadata import EntryPoint
 
-from bleepstore_testing.server.server import _MOCK, COUNTS, SETTINGS, _remove_folder
-from bleepstore_testing.server_process import shared_counts
+from bleepstore_testing.server.server import _DECLARE, _MOCK, COUNTS, SETTINGS, _remove_folder
+from bleepstore_testing.server_process import declaring, shared_counts
 
 OTHER_PLUGINS = ("backup", "local", "minio_compat", "select")
 """A server without settings has these plugins if they are installed, after the core and the features."""
 OF_TESTS = (
+    EntryPoint("declaring", "bleepstore_testing.server_process.declaring:plugin", PROJECT),
     EntryPoint("emptying", "bleepstore_testing.server_process.emptying:plugin", PROJECT),
     EntryPoint("event-recording", "bleepstore_testing.server_process.event_recording:plugin", PROJECT),
     EntryPoint("initial-state", "bleepstore_testing.server_process.initial_state:plugin", PROJECT),
@@ -78,6 +79,7 @@ def main(folder: str, access_key: str, secret_key: str, purpose: str = "") -> in
     use_one_heap()
     folder = str(Path(folder).absolute())
     shared_counts.plugin.file = Path(folder, COUNTS)
+    declaring.plugin.file = Path(folder, _DECLARE)
     running = ExitStack()
     running.callback(shared_counts.plugin.close)
     # This store is deleted after the tests, so the warning about its feature level would only be noise.
