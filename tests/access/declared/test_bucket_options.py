@@ -74,6 +74,13 @@ def test_public_read_combines_with_a_policy_that_changes(store):
     assert not is_public(store.server, "secret/a")
 
 
+def test_second_entry_for_a_bucket_does_not_drop_the_deny_of_the_first(store):
+    store.start(buckets=[*lake(policy=policy(DENY)), "lake:public-read"])
+    assert is_public(store.server)
+    assert not is_public(store.server, "private/a")
+    assert "two entries" in store.refusal(buckets=[*lake(quota=1), *lake(quota=2)])
+
+
 def test_changed_policy_replaces_the_allows_of_the_api_and_keeps_its_denies(store):
     store.start(buckets=["lake"])
     store.put_policy(DENY, statement("Allow", "shared/*"))

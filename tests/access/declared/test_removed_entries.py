@@ -153,7 +153,9 @@ def test_removed_policy_without_a_deny_takes_no_other_permission_away(store):
     assert can_write(store.server, "own/a")
 
 
-def test_start_without_the_file_is_refused_and_revokes_nothing(store):
+@pytest.mark.parametrize("workers", [1, 2])
+def test_start_without_the_file_is_refused_and_revokes_nothing(store, workers):
+    store.server.workers = workers
     entries = {"buckets": lake(public="read"), "users": [APP]}
     store.start(**entries)
     server = store.server
@@ -225,6 +227,10 @@ def test_entries_that_the_last_release_has_left_work_and_are_critical(store, tmp
 
     store.start(users=[])  # an entry that has survived the upgrade is revoked like any other
     assert not can_write(server, access_key="kept")
+
+    store.put_policy(statement("Allow", "*"))
+    store.start(users=[])
+    assert problems(server, "undeclared-entry") == []
 
 
 def test_config_check_lists_the_changes_and_makes_none(store):

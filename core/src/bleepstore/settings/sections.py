@@ -46,6 +46,8 @@ def plain(value: Any) -> Any:
     if isinstance(value, TargetSettings):
         own = {item.name: plain(getattr(value, item.name)) for item in settable(TargetSettings)}
         return own | plain(value.options)
+    if isinstance(value, BucketSettings) and value.only_creates:
+        return value.name
     if isinstance(value, BucketSettings):
         options = ((item, getattr(value, item.name)) for item in settable(BucketSettings))
         return {value.name: {item.name: plain(one) for item, one in options if one != default_of(item)}}

@@ -25,6 +25,7 @@ from bleepstore.app.provisioning.bucket_rules import RULE_KINDS, content_of, cor
 from bleepstore.app.provisioning.configured_buckets import APPLIED
 from bleepstore.app.provisioning.declared_documents import error_text, place_of
 from bleepstore.app.provisioning.entry_sources import Undeclared, is_present, source_of
+from bleepstore.auth.policies.acl_controls import public_access
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
@@ -87,8 +88,7 @@ class BucketChange:
         elif not record or record.get("removed") or self._services.is_trial:
             return
         elif source is None:
-            if record["public"] == "read" and await self._is_public():
-                self.undeclared = Undeclared("buckets", "bucket", self._bucket.name, None)
+            await self._plan_earlier_removal()
             return
         else:
             self._wanted = self._removed()
@@ -120,10 +120,10 @@ class BucketChange:
         if not self._wanted:
             return
         record = self._stored_record
-        if self._steps:
+        if self._steps and self._entry is not None:  # a removal grants nothing, and is simply repeated
             values = {name: self._wanted[name] for name in _UNSET}
             earlier = [one for one in self._applied.get("unfinished", ()) if one != values]
-            source = self._wanted.get("source") or self._applied.get("source")
+            source = self._wanted["source"]
             begun = {**self._applied, "name": self._bucket.name, "source": source, "removed": False}
             record = await self._put_record(record, {**begun, "unfinished": [*earlier, values]})
         for step in self._steps:
@@ -289,10 +289,16 @@ class BucketChange:
             unit = " bytes" if option == "quota" else ""
             self._say(f"loses its {option}" if value is None else f"{option} is set to {value:,}{unit}")
 
-    async def _is_public(self) -> bool:
+    async def _plan_earlier_removal(self) -> None:
+        """Report a bucket whose entry was removed before release 0.9, until it is private."""
+        if self._applied["public"] != "read":
+            return
         from bleepstore.app.provisioning.policy_change import is_public
 
-        return is_public(self._services, self._bucket, await self._read(POLICY))
+        if not is_public(self._services, self._bucket, await self._read(POLICY)):
+            self._wanted = self._applied | {"public": "off"}  # a later public policy is not the entry's
+        elif not (await public_access(self._services, self._bucket)).restrict_public_buckets:
+            self.undeclared = Undeclared("buckets", "bucket", self._bucket.name, None)
 
     # --- documents ----------------------------------------------------------------------------------------
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from bleepstore.admin.minio_paths import name_refusal
 from bleepstore.auth.policies.actions import POLICY
@@ -18,7 +19,7 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataDamaged
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.objects.store import ObjectStore
-from bleepstore.settings import BucketSettings, ConfigError, Settings
+from bleepstore.settings import BucketSettings, ConfigError, Settings, default_of, settable
 from bleepstore.storage import NotMounted, StorageFault
 from bleepstore.upkeep.missing_buckets import find_bucket
 
@@ -34,15 +35,29 @@ def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:
     for configured in settings.buckets:
         entry = configured if isinstance(configured, BucketSettings) else BucketSettings(name=configured)
         name = NamedBucket.parse(entry.name).name
-        is_name_alone = isinstance(configured, str) or entry.only_creates
-        if name not in buckets or not is_name_alone:  # a name alone must not replace settings
-            buckets[name] = entry
+        earlier = buckets.setdefault(name, entry)
+        if earlier is not entry and not entry.only_creates:
+            buckets[name] = _merged(earlier, entry)
     for name in buckets:
         try:
             check_bucket_name(name)
         except S3Error as error:
             raise ConfigError(f"bucket {name!r}: {error.message}") from None
     return [*buckets.values()]
+
+
+def _merged(earlier: BucketSettings, later: BucketSettings) -> BucketSettings:
+    """The options of two entries for one bucket. If one replaced the other, a Deny could be lost."""
+    options = {}
+    for item in settable(BucketSettings):
+        values = {getattr(earlier, item.name), getattr(later, item.name)} - {default_of(item)}
+        if len(values) > 1:
+            raise ConfigError(f"buckets: {later.name}: {item.name}: is set in two entries; keep one of them")
+        options[item.name] = values.pop() if values else default_of(item)
+    try:
+        return replace(later, **options)
+    except ValueError as error:
+        raise ConfigError(f"buckets: {later.name}: {error}") from None
 
 
 def check_buckets(settings: Settings, objects: ObjectStore) -> None:
