@@ -89,14 +89,13 @@ def test_changed_policy_replaces_the_allows_of_the_api_and_keeps_its_denies(stor
 
 
 def test_deny_applies_to_a_user_of_the_same_file_even_after_it_was_created_again(store):
-    store.start(users=[APP], buckets=["lake"])
-    arn = store.server.iam.get_user(UserName="app")["User"]["Arn"]
+    arn = "arn:aws:iam::123456789012:user/app"  # from another store
     buckets = lake(policy=policy(statement("Deny", "private/*", {"AWS": arn}, "s3:PutObject")))
     for _ in range(2):
-        store.command("user", "remove", "app")
         store.start(users=[APP], buckets=buckets)
         assert can_write(store.server)
         assert not can_write(store.server, "private/a")
+        store.command("user", "remove", "app")
 
 
 def test_versioning_stays_if_the_option_is_removed_and_false_suspends_it(store):

@@ -6,6 +6,7 @@ These checks read no metadata, so they also run without a store.
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Any
@@ -21,6 +22,7 @@ from bleepstore.xml.json_form import InvalidJson
 
 OPTIONS = ("lifecycle", "notifications", "policy")
 _ID_KEYS = {"lifecycle": "ID", "notifications": "Id"}
+_USER_ARN = re.compile(r'"arn:aws:iam::[0-9]*:user/([^"]+)"')
 
 _Check = Callable[[dict[str, Any]], Awaitable[bytes | None]]
 
@@ -99,10 +101,24 @@ async def _check_policy(
 ) -> bytes:
     from bleepstore.auth.policies.bucket_policy import check
 
-    # The check refuses a lone surrogate.
-    body = json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode(errors="surrogatepass")
+    text = _with_own_account(services, json.dumps(document, ensure_ascii=False, separators=(",", ":")))
+    body = text.encode(errors="surrogatepass")  # the check refuses a lone surrogate
     check(body, bucket.name, services.accounts, services.dialect, any_name=any_name)
     return body
+
+
+def _with_own_account(services: Services, policy: str) -> str:
+    """The policy with this store's account number in the ARNs of declared users.
+
+    The number differs between stores, so one file could not name a user on all of them.
+    """
+    declared = {user.user_name for user in services.settings.users}
+    number = services.accounts.first.number
+
+    def own_arn(arn: re.Match[str]) -> str:
+        return f'"arn:aws:iam::{number}:user/{arn[1]}"' if arn[1] in declared else arn[0]
+
+    return _USER_ARN.sub(own_arn, policy)
 
 
 async def _invalid_rules(check: _Check, document: dict[str, Any]) -> dict[tuple[str, ...], str]:
