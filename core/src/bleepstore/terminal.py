@@ -40,6 +40,11 @@ class CommandFailed(Exception):
     def __init__(self, text: str) -> None:
         super().__init__(" ".join(text.splitlines()))
 
+    @property
+    def lines(self) -> tuple[str, ...]:
+        """The messages to print. Only a subclass can have several."""
+        return (str(self),)
+
 
 def printable(text: str) -> str:
     """Escape unprintable characters, such as ``\\x1b``, so that the text has one line.

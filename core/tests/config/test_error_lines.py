@@ -13,7 +13,9 @@ import pytest
 import yaml
 from bleepstore.app import create_app
 from bleepstore.cli import launcher
+from bleepstore.config.loader import load
 from bleepstore.config.parsing.file import dotted
+from bleepstore.config.parsing.mistakes import Mistakes
 from bleepstore.config.parsing.toml_lines import toml_lines
 from bleepstore.settings import ConfigError
 
@@ -144,6 +146,21 @@ def test_wrong_value_of_each_setting_is_reported_with_its_line(load_text, toml):
             else:
                 assert value is not NEVER_VALID, at
     assert not mistakes, "\n".join(mistakes)
+
+
+def test_collecting_a_single_error_gives_the_same_message(load_text, choices):
+    for at in rounds(SETTINGS[::5], SETTINGS):
+        for value in (NEVER_VALID, "${ABSENT}", *rounds(WRONG[:1], WRONG)):
+            text, _ = with_value(at, value)
+            expected = []
+            try:
+                load_text(text)
+            except ConfigError as error:
+                expected = [str(error)]
+
+            mistakes = Mistakes()
+            load(Path("c.yaml"), environ={}, choices=choices, mistakes=mistakes)
+            assert mistakes.in_order() == expected, text
 
 
 @pytest.fixture

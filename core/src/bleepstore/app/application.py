@@ -55,6 +55,7 @@ from bleepstore.auth.users.key_file import KeyFile
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config.built_in_engine import built_in_engine, is_trial
 from bleepstore.config.data_directory import CLOUDS, check_system, placed
+from bleepstore.config.parsing.mistakes import Mistakes, Reporter
 from bleepstore.config.server_records.server_address import (
     database_of_configuration,
     last_server_required_root_key,
@@ -220,10 +221,11 @@ class App:
             background.start()
             self._running.push_async_callback(background.stop)
 
-    def check(self) -> Checked:
+    def check(self, *, is_complete: bool = True) -> Checked:
         """Run the checks of :meth:`start` for ``config check``, and find what it would change in the store.
 
-        The engines are built, but not started. Raises CommandFailed.
+        The engines are built, but not started. ``is_complete``: no value was left out because of an error.
+        Otherwise the changes would be wrong, and are not listed. Raises CommandFailed.
         """
         from bleepstore.app.store_dialect import check_dialect_names
 
@@ -240,11 +242,19 @@ class App:
             raise StartFailed(str(error)) from error
         if self._settings.server.for_tests:
             check_engines_for_tests(self._settings, metadata, storage)
-        warnings = self._check_settings(storage, objects)
-        return Checked(warnings, asyncio.run(self._preview(metadata, storage, objects)))
+        mistakes = Mistakes()
+        warnings: Sequence[str] = ()
+        with mistakes.recording():
+            warnings = self._check_settings(storage, objects)
+        with mistakes.recording():
+            is_complete = is_complete and not mistakes.lines
+            changes = asyncio.run(self._preview(metadata, storage, objects, is_complete=is_complete))
+        if mistakes.lines:
+            raise ConfigError(*mistakes.lines)
+        return Checked(warnings, changes)
 
     async def _preview(
-        self, unopened: MetadataEngine, storage: StorageBackend, objects: ObjectStore
+        self, unopened: MetadataEngine, storage: StorageBackend, objects: ObjectStore, *, is_complete: bool
     ) -> Sequence[str] | None:
         """Check the entries, and list their changes if the store is readable. Raises ConfigError."""
         database = database_of_configuration(self._settings)
@@ -255,7 +265,12 @@ class App:
                     services = await self._new_services(metadata, storage, objects, record=False)
                     self.services = services = replace(services, is_trial=is_trial(database))
                     await self._open_dialect(record=False)
-                    documents = await check_documents(self._with_expected_dialect(services), has_store=True)
+                    # A policy can name an account that was left out.
+                    documents = await check_documents(
+                        self._with_expected_dialect(services), has_store=is_complete
+                    )
+                    if not is_complete:
+                        return None
                     return await (await Provisioning.of(services, documents)).preview()
         services = self._services_for(unopened, storage, objects, record=False)
         await check_documents(self._with_expected_dialect(services), has_store=False)
@@ -374,7 +389,7 @@ class App:
         if record and self._configured.server.lenient:
             from bleepstore.config.validation import check_leniency  # settings from code are not validated
 
-            check_leniency(self._configured, lambda *names: ".".join(names))
+            check_leniency(self._configured, Reporter(lambda *names: ".".join(names)))
         metadata, storage, objects = self._build_engines(serves=record)
         if record and not self._configured.server.url:  # `bleepstore serve` has checked it for all workers
             sections = {**self._configured.sections, **self.engine_sections}

@@ -7,11 +7,21 @@ from argparse import ArgumentParser, Namespace
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from bleepstore.cli.options import add_config_option, configuration, discover_plugins
-from bleepstore.config.loader import Choices
+from bleepstore.config.loader import Choices, Configuration, find_file
+from bleepstore.config.parsing.mistakes import Mistakes
+from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage.disk_files import write_file
 from bleepstore.terminal import DONE, CommandFailed, add_json_option, print_json, print_outcome, print_result
+
+if TYPE_CHECKING:
+    from bleepstore.app.plugins.discovery import Plugins
+
+_ENGINES = (("storage",), ("metadata",), ("encryption",), ("cluster",), ("data_dir",), ("plugins",))
+"""The settings on which most checks after the loader depend."""
+_ADDRESSES = (("auth",), ("console",), ("server", "host"), ("server", "port"), ("server", "tls"))
 
 
 def configure(parser: ArgumentParser) -> None:
@@ -45,48 +55,26 @@ def run(options: Namespace) -> int:
 
 def _check(options: Namespace) -> None:
     from bleepstore.app.application import App
-    from bleepstore.app.new_store import with_recorded_exclusions
-    from bleepstore.app.settings_warnings import ExposedSecrets
-    from bleepstore.backups.target_settings import backup_warnings
-    from bleepstore.cli.cluster_spec import cluster_spec
-    from bleepstore.cli.launcher import Sources, check_exposed_files
-    from bleepstore.cli.start_checks import check_configuration
-    from bleepstore.config.backup_key import configured_target
-    from bleepstore.config.data_directory import database_path, is_located
-    from bleepstore.config.named_files import check_exclusions, check_files, check_folder
+    from bleepstore.config.data_directory import database_path
     from bleepstore.config.variable_files import minio_warnings
 
-    loaded, plugins = configuration(options.config, lenient=False)
-    if is_located(loaded.settings):
-        settings = with_recorded_exclusions(loaded.settings, database_path(loaded.settings), serves=True)
-        loaded = replace(loaded, settings=settings)
-    warnings = [*minio_warnings(os.environ, loaded.warnings)]
-    node_settings = loaded.settings
+    mistakes = Mistakes()
     notes: list[str] = []
-    if (cluster := cluster_spec(loaded.settings, plugins)) is not None:
-        node_settings, notes = cluster.complete_shared_file(loaded.settings)
-    with loaded.naming_sources():
-        warnings += check_configuration(replace(loaded, settings=node_settings), plugins)
-        if loaded.missing_backends:
-            raise CommandFailed("; ".join(loaded.missing_backends))
-        for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
-            if spec.check is not None and spec.name in loaded.settings.sections:
-                spec.check(loaded.settings)
-        warnings += map(loaded.with_source, backup_warnings(loaded.settings))
-        warnings += check_files(loaded.settings, configured_target(loaded.settings)[1], loaded.with_source)
-        database = database_path(loaded.settings)
-        with suppress(FileNotFoundError):  # a deleted current directory contains no key file
-            exposed = ExposedSecrets(loaded.settings, database and database.parent)
-            warnings += map(loaded.with_source, exposed.warnings())
-        folder_warnings = check_folder(loaded.settings)
-        warnings += map(loaded.with_source, folder_warnings)
-        if not folder_warnings:
-            exclusion_warnings, exclusion_notes = check_exclusions(loaded.settings)
-            notes += exclusion_notes
-            warnings += map(loaded.with_source, exclusion_warnings)
-        if is_located(loaded.settings) and not folder_warnings:  # otherwise this may be another machine
-            check_exposed_files(loaded.settings, Sources(config=options.config))
-        checked = App(node_settings, plugins.manager).check()
+    with mistakes.recording():
+        loaded, plugins = configuration(options.config, lenient=False, mistakes=mistakes)
+        warnings = [*minio_warnings(os.environ, loaded.warnings)]
+        node_settings = _check_files_and_sections(loaded, plugins, options.config, mistakes, warnings, notes)
+        if mistakes.affect(*_ENGINES):
+            node_settings = _with_default_engines(node_settings)
+        with loaded.naming_sources():
+            checked = App(node_settings, plugins.manager).check(is_complete=not mistakes.lines)
+    if errors := mistakes.in_order():
+        if options.json:
+            file = find_file(options.config, os.environ, Path())
+            print_outcome({"file": file and str(file), "errors": errors}, *errors, as_json=True)
+        raise ConfigError(*errors)
+
+    database = database_path(loaded.settings)
     warnings += checked.warnings
     has_options = any(not isinstance(entry, str) for entry in loaded.settings.buckets)
     if checked.changes is None and (has_options or loaded.settings.users):
@@ -105,6 +93,77 @@ def _check(options: Namespace) -> None:
     )
     if has_failed:
         raise CommandFailed(f"{name}: --strict allows no warnings, found {len(warnings)}")
+
+
+def _check_files_and_sections(
+    loaded: Configuration,
+    plugins: Plugins,
+    config: Path | None,
+    mistakes: Mistakes,
+    warnings: list[str],
+    notes: list[str],
+) -> Settings:
+    """Run the checks between the loader and ``App.check``. Returns the settings of this node."""
+    from bleepstore.app.new_store import with_recorded_exclusions
+    from bleepstore.app.settings_warnings import ExposedSecrets
+    from bleepstore.backups.target_settings import backup_warnings
+    from bleepstore.cli.cluster_spec import cluster_spec
+    from bleepstore.cli.launcher import Sources, check_exposed_files
+    from bleepstore.cli.start_checks import check_configuration
+    from bleepstore.config.backup_key import configured_target
+    from bleepstore.config.data_directory import database_path, is_located
+    from bleepstore.config.named_files import check_exclusions, check_files, check_folder
+
+    settings = node_settings = loaded.settings
+    if mistakes.affect(*_ENGINES):
+        return settings
+    database = database_path(settings)
+    with mistakes.recording(("storage",), *_ADDRESSES), loaded.naming_sources():
+        if is_located(settings):
+            settings = node_settings = with_recorded_exclusions(settings, database, serves=True)
+        if (cluster := cluster_spec(settings, plugins)) is not None:
+            node_settings, cluster_notes = cluster.complete_shared_file(settings)
+            notes += cluster_notes
+        warnings += check_configuration(replace(loaded, settings=node_settings), plugins)
+
+    if loaded.missing_backends:
+        mistakes.add(("backup",), CommandFailed("; ".join(loaded.missing_backends)))
+    for spec in (spec for specs in plugins.manager.hook.bleepstore_sections() for spec in specs):
+        if spec.check is not None and spec.name in settings.sections and not mistakes.affect((spec.name,)):
+            with mistakes.recording((spec.name,)), loaded.naming_sources():
+                spec.check(settings)
+    with mistakes.recording(("encryption",), ("backup",)), loaded.naming_sources():
+        warnings += map(loaded.with_source, backup_warnings(settings))
+        warnings += check_files(settings, configured_target(settings)[1], loaded.with_source)
+    if mistakes.affect(("storage",)):
+        return node_settings
+
+    with mistakes.recording(("storage",)), loaded.naming_sources():
+        with suppress(FileNotFoundError):  # a deleted current directory contains no key file
+            exposed = ExposedSecrets(settings, database and database.parent)
+            warnings += map(loaded.with_source, exposed.warnings())
+        folder_warnings = check_folder(settings)
+        warnings += map(loaded.with_source, folder_warnings)
+        if not folder_warnings:
+            exclusion_warnings, exclusion_notes = check_exclusions(settings)
+            notes += exclusion_notes
+            warnings += map(loaded.with_source, exclusion_warnings)
+        if is_located(settings) and not folder_warnings:  # otherwise this may be another machine
+            check_exposed_files(settings, Sources(config=config))
+    return node_settings
+
+
+def _with_default_engines(settings: Settings) -> Settings:
+    """Replace the engines, whose settings have errors. ``App.check`` needs some to check the buckets."""
+    default = Settings()
+    sections = {name: one for name, one in settings.sections.items() if name != "cluster"}
+    return replace(
+        settings,
+        storage=default.storage,
+        metadata=default.metadata,
+        encryption=default.encryption,
+        sections=sections,
+    )
 
 
 def _show(options: Namespace) -> None:

@@ -111,7 +111,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except KeyboardInterrupt:
         return INTERRUPTED
     except CommandFailed as error:
-        print_error(_with_complete_commands(str(error), options))
+        for line in error.lines:
+            print_error(_with_complete_commands(line, options))
         return FAILED
     except OSError as error:
         if isinstance(error, BrokenPipeError) or (

@@ -27,6 +27,8 @@ from bleepstore.config.data_directory import (
 )
 from bleepstore.config.loader import Choices, Configuration, Disabled, disabled_plugins, find_file, load
 from bleepstore.config.local_endpoint import local_endpoint
+from bleepstore.config.parsing.file import read_file
+from bleepstore.config.parsing.mistakes import STRICT, Mistakes
 from bleepstore.config.parsing.setting_values import COMMAND_LINE
 from bleepstore.config.server_records.run_file import read_run_file
 from bleepstore.interprocess import system
@@ -150,6 +152,7 @@ def configuration(
     warn: bool = True,
     defaults: Mapping[str, tuple[Any, str]] | None = None,
     environ: Mapping[str, str] | None = None,
+    mistakes: Mistakes = STRICT,
 ) -> tuple[Configuration, Plugins]:
     """The plugins, and the configuration from file, environment and command line.
 
@@ -167,10 +170,14 @@ def configuration(
         address, defaults = read_run_file(environ)
         overrides = {**address, **(overrides or {})}
     path = find_file(config, environ, Path())
-    disabled = disabled_plugins(path, environ)
-    plugins = _plugins(disabled, lenient=lenient, warn=warn)
+    file = None if path is None else read_file(path)
+    try:
+        plugins = _plugins(disabled_plugins(file, environ), lenient=lenient, warn=warn)
+    except CommandFailed as error:
+        mistakes.add(("plugins", "disabled"), error)
+        plugins = _plugins(Disabled((), ""), lenient=True, warn=False)
     loaded = load(
-        disabled.file or path,
+        file,
         environ=environ,
         defaults=defaults,
         overrides={**({} if directory is None else in_directory(directory)), **(overrides or {})},
@@ -178,11 +185,13 @@ def configuration(
             plugins.manager.hook, complete=not plugins.problems, unmet_features=plugins.unmet_features
         ),
         users=store,
+        mistakes=mistakes,
     )
     if store:
-        with loaded.naming_sources():
-            loaded = replace(loaded, settings=locate(loaded.settings))
-        check_system(loaded.settings)
+        with mistakes.recording(("data_dir",), ("storage",), ("metadata",), ("cluster",)):
+            with loaded.naming_sources():
+                loaded = replace(loaded, settings=locate(loaded.settings))
+            check_system(loaded.settings)
     else:
         # Clients must work even if the place is ambiguous.
         with suppress(ConfigError):

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, get_args, get_origin
 
 from bleepstore.config.parsing.file import COMMENT_LINES, KeyPath, read_text
+from bleepstore.config.parsing.mistakes import STRICT, Mistakes
 from bleepstore.config.parsing.setting_values import Place, RawValue
 from bleepstore.config.tree import USER_SETTINGS
 from bleepstore.secret import Secret
@@ -34,7 +35,10 @@ log = logging.getLogger("bleepstore")
 
 
 def variables(
-    environ: Mapping[str, str], names: Mapping[str, KeyPath], kinds: Mapping[KeyPath, Any]
+    environ: Mapping[str, str],
+    names: Mapping[str, KeyPath],
+    kinds: Mapping[KeyPath, Any],
+    mistakes: Mistakes = STRICT,
 ) -> Iterator[RawValue]:
     """The settings in the environment, in the order of ``names``. ``kinds``: the types of the settings.
 
@@ -43,10 +47,11 @@ def variables(
     for name, at in names.items():
         file = name + FILE
         if environ.get(file) and file not in names:
-            if environ.get(name):
-                raise ConfigError(f"{name} and {file} are both set: remove one of them")
-            path = variable_file(environ[file])
-            yield _raw_value(file, at, _read(file, path, name, at, kinds.get(at)), path)
+            with mistakes.recording(at):
+                if environ.get(name):
+                    raise ConfigError(f"{name} and {file} are both set: remove one of them")
+                path = variable_file(environ[file])
+                yield _raw_value(file, at, _read(file, path, name, at, kinds.get(at)), path)
         elif name in environ and not is_of_kubernetes(name, environ[name], names):
             yield _raw_value(name, at, environ[name])
 

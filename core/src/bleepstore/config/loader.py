@@ -22,6 +22,7 @@ from bleepstore.config.environment import FILE, PREFIX, is_of_kubernetes, variab
 from bleepstore.config.notification_targets import TARGETS, minio_targets
 from bleepstore.config.parsing.expansion import Expansion
 from bleepstore.config.parsing.file import ConfigFile, KeyPath, dotted, read_file
+from bleepstore.config.parsing.mistakes import STRICT, Mistakes, Reporter
 from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, RawValue, convert, entry_in, nearest
 from bleepstore.config.storage_urls import (
     BackendMissing,
@@ -35,7 +36,7 @@ from bleepstore.config.validation import Where, check_settings
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.bundled_parts import BUNDLED_PARTS, section_hint
 from bleepstore.optional.parts import Part, part_with
-from bleepstore.settings import ConfigError, Settings
+from bleepstore.settings import ConfigError, Settings, TargetSettings
 from bleepstore.terminal import CommandFailed
 
 FILES = ("bleepstore.yaml", "bleepstore.yml", "bleepstore.toml", "bleepstore.TOML")
@@ -44,6 +45,8 @@ OTHER_VARIABLES = frozenset(
     {"CONFIG", "ENDPOINT", "COMMAND", "RUN_FILE", "SERVER_TOKEN", "SERVER_RUNNING", "SERVER_MEMORY"}
 )
 """``BLEEPSTORE_`` variables that are not settings."""
+SELECTORS = (("storage", "backend"), ("metadata", "engine"), ("encryption", "kms"))
+"""The settings that choose the section of a plugin."""
 TEST_PREFIX = "E2E_"
 """Prefix of the variables of the test suites."""
 MINIO_VARIABLES = {
@@ -124,12 +127,17 @@ class Configuration(HashableValue):
     """The warnings about URLs whose backend is missing. They stop only ``config check``."""
     with_source: Callable[[str], str] = field(default=str, compare=False, repr=False)
     """Adds ``FILE:LINE`` or the variable to a message that begins with a setting or a configured path."""
+    without_values: Callable[[str], str] = field(default=str, compare=False, repr=False)
+    """Replaces the values of the variables in the file with ``${NAME}``."""
 
     @contextmanager
     def naming_sources(self) -> Iterator[None]:
         """Apply :attr:`with_source` to the errors of the block."""
         try:
             yield
+        except ConfigError as error:
+            error.args = tuple(self.without_values(self.with_source(line)) for line in error.lines)
+            raise
         except CommandFailed as error:
             if (text := self.with_source(str(error))) != str(error):
                 error.args = (text,)
@@ -158,8 +166,6 @@ class Disabled(HashableValue):
     names: tuple[str, ...]
     source: str
     """Where the setting is, for messages."""
-    file: ConfigFile | None = None
-    """The configuration file, if it was read for this setting."""
     raw: RawValue | None = None
 
     def with_line(self, text: str) -> str:
@@ -171,22 +177,21 @@ class Disabled(HashableValue):
         return f"{place.source(place.at)}: {dotted(self.raw.place.at)}{rest}"
 
 
-def disabled_plugins(path: Path | None, environ: Mapping[str, str]) -> Disabled:
+def disabled_plugins(path: Path | ConfigFile | None, environ: Mapping[str, str]) -> Disabled:
     """Read only ``plugins.disabled``: the other settings depend on the plugins."""
     at = ("plugins", "disabled")
     kind = tuple[str, ...]
     raw = next(variables(environ, {PREFIX + "PLUGINS_DISABLED": at}, {at: kind}), None)
-    file = None
     if raw is None and path is not None:
-        file = read_file(path)
+        file = path if isinstance(path, ConfigFile) else read_file(path)
         section = file.tree.get("plugins")
         value = section.get("disabled") if isinstance(section, dict) else None
         expansion = Expansion(file, environ)
         place = replace(expansion.place, at=at)
         raw = None if value is None else RawValue(expansion.expand(value, place), place)
     if raw is None:
-        return Disabled((), dotted(at), file)
-    return Disabled(convert(raw.value, kind, raw.place), str(raw.place), file, raw)
+        return Disabled((), dotted(at))
+    return Disabled(convert(raw.value, kind, raw.place), str(raw.place), raw)
 
 
 def load(
@@ -197,16 +202,20 @@ def load(
     choices: Choices | None = None,
     users: bool = True,
     defaults: Mapping[str, tuple[Any, str]] | None = None,
+    mistakes: Mistakes = STRICT,
 ) -> Configuration:
     """Load the whole configuration. ``overrides``: values of the command line by dotted path.
 
     ``path``: the configuration file, or its content if it was read before.
     ``users``: read ``buckets``, ``users``, ``groups`` and ``policies``. A client may lack their files.
     ``defaults``: values with the names of their sources. They replace ``MINIO_*`` variables and defaults.
+    ``mistakes``: collects the errors. If it has any, the settings lack the values that failed.
     Raises :class:`ConfigError`.
     """
     choices = choices or Choices()
-    tree = SettingsTree(choices.sections, targets=choices.targets, complete=choices.complete)
+    tree = SettingsTree(
+        choices.sections, targets=choices.targets, complete=choices.complete, mistakes=mistakes
+    )
     tree.unread = () if users else [at for at in DECLARATIONS if at in tree.leaves]
     given = (_raw_value(name, value, source) for name, (value, source) in (defaults or {}).items())
     raw = {value.place.at: value for value in given}
@@ -215,18 +224,16 @@ def load(
         for name, at in MINIO_VARIABLES.items()
         if at[:1] not in tree.plugin_sections and at not in raw
     }
-    raw |= {value.place.at: value for value in variables(environ, of_minio, tree.leaves) if value.value}
+    raw |= {
+        value.place.at: value for value in variables(environ, of_minio, tree.leaves, mistakes) if value.value
+    }
     if path is None:
         return _configuration(tree, raw, environ, overrides or {}, choices)
     file = path if isinstance(path, ConfigFile) else read_file(path)
-    expansion = Expansion(file, environ, (*tree.absent, *tree.unread))
-    try:
+    expansion = Expansion(file, environ, (*tree.absent, *tree.unread), mistakes)
+    with mistakes.rewriting(expansion.without_values):
         tree.take(expansion.expand(file.tree, expansion.place), expansion.place, raw)
         loaded = _configuration(tree, raw, environ, overrides or {}, choices, used=expansion.values)
-    except ConfigError as error:
-        if not expansion.values:
-            raise
-        raise ConfigError(expansion.without_values(str(error))) from None
     return replace(
         loaded,
         settings=replace(
@@ -237,6 +244,7 @@ def load(
         warnings=tuple(map(expansion.without_values, loaded.warnings)),
         missing_backends=tuple(map(expansion.without_values, loaded.missing_backends)),
         path=file.path,
+        without_values=expansion.without_values,
     )
 
 
@@ -256,14 +264,18 @@ def _configuration(
 
     ``used``: the variables that the file names.
     """
+    mistakes = tree.mistakes
     written = tuple(raw)
     warnings = _take_environment(tree, environ, raw, used)
     for name, value in overrides.items():
         raw[tuple(name.split("."))] = _raw_value(name, value, COMMAND_LINE)
-    _place_store(raw, is_given=ROOT_DIR in overrides)
+    with mistakes.recording(("data_dir",)):
+        _place_store(raw, is_given=ROOT_DIR in overrides)
     of_targets: list[str] = []
     settings = tree.build(raw)
-    minio = minio_targets(environ, choices.targets, of_targets)
+    minio: Mapping[str, TargetSettings] = {}
+    with mistakes.recording(TARGETS):
+        minio = minio_targets(environ, choices.targets, of_targets)
     of_values = (text for value in raw.values() for text in value.place.warnings)
     warnings += tuple(dict.fromkeys((*of_values, *of_targets)))
 
@@ -276,20 +288,23 @@ def _configuration(
 
     with_source = partial(_with_source, raw=raw, kinds=tree.leaves)
 
-    _check_choice(settings, ("storage", "backend"), choices.backends, where)
-    _check_choice(settings, ("metadata", "engine"), choices.engines, where)
-    _check_choice(settings, ("encryption", "kms"), choices.key_providers, where)
+    report = Reporter(where, mistakes)
+    for at, names in zip(SELECTORS, (choices.backends, choices.engines, choices.key_providers), strict=True):
+        with mistakes.recording(at):
+            _check_choice(settings, at, names, where)
     if not tree.unread:  # a client can have the configuration of a server on another system
-        check_engines(settings)
-    _check_complete(settings, tree, raw, where)
+        with mistakes.recording(("metadata", "engine")):
+            check_engines(settings)
+    _check_complete(settings, tree, raw, report)
     sources = {dotted(at): value.place.source(value.place.at) for at, value in raw.items()}
-    missing_backends = tuple(_check_urls(replace(settings, sources=sources), choices, where, with_source))
+    missing_backends = tuple(_check_urls(replace(settings, sources=sources), choices, report, with_source))
     warnings += missing_backends
-    try:
-        check_settings(settings, where)
-    except ConfigError as error:
-        raise _with_cause(error, warnings) from None
-    check_bucket_references(settings, where)
+    with mistakes.rewriting(partial(_with_cause, warnings=warnings)):
+        check_settings(settings, report)
+    settings = _valid_part(settings, tree, raw)  # a bucket can belong to an account that has failed
+    check_bucket_references(settings, report)
+    credentials = _credentials(raw, report)
+    settings = _valid_part(settings, tree, raw)
     if ("storage", "backend") not in raw:
         warnings += _unused_backends(settings, written, where)
     if choices.unmet_features or "local" in settings.plugins.disabled:
@@ -306,11 +321,20 @@ def _configuration(
     return Configuration(
         settings=settings,
         warnings=warnings,
-        credentials=_credentials(raw, where),
+        credentials=credentials,
         path=None,
         missing_backends=missing_backends,
         with_source=with_source,
     )
+
+
+def _valid_part(settings: Settings, tree: SettingsTree, raw: Mapping[KeyPath, RawValue]) -> Settings:
+    """The settings without the values that have failed since they were built."""
+    reported = len(tree.mistakes.lines)
+    if reported:
+        settings = tree.build(raw)
+        del tree.mistakes.lines[reported:]  # these follow from the absence of those values
+    return settings
 
 
 def _with_source(text: str, raw: Mapping[KeyPath, RawValue], kinds: Mapping[KeyPath, Any]) -> str:
@@ -334,11 +358,11 @@ def _place_store(raw: dict[KeyPath, RawValue], *, is_given: bool) -> None:
         raw.setdefault(tuple(name.split(".")), _raw_value(name, path, source))
 
 
-def _with_cause(error: ConfigError, warnings: Sequence[str]) -> ConfigError:
+def _with_cause(error: str, warnings: Sequence[str]) -> str:
     """The error with the warnings about the same value: a key can be too short because it is ``$KEY``."""
-    place = "".join(f"{part}: " for part in str(error).split(": ")[:2])
+    place = "".join(f"{part}: " for part in error.split(": ")[:2])
     causes = (f" (warning: {text.removeprefix(place)})" for text in warnings if text.startswith(place))
-    return ConfigError(f"{error}{''.join(causes)}")
+    return error + "".join(causes)
 
 
 def _take_environment(
@@ -348,9 +372,9 @@ def _take_environment(
     names = {PREFIX + "_".join(at).upper(): at for at in tree.leaves}
     others = (TEST_PREFIX, *("_".join((*at, "")).upper() for at in tree.absent))
     read = {name: at for name, at in names.items() if at not in tree.unread}
-    raw |= {value.place.at: value for value in variables(environ, read, tree.leaves)}
+    raw |= {value.place.at: value for value in variables(environ, read, tree.leaves, tree.mistakes)}
     if not tree.unread:  # a client does not use the settings whose absence exposes data
-        _check_underscores(environ, names, used)
+        _check_underscores(environ, names, used, tree.mistakes)
     warnings = []
     for name, value in environ.items():
         rest = name.removeprefix(PREFIX)
@@ -363,7 +387,7 @@ def _take_environment(
 
 
 def _check_underscores(
-    environ: Mapping[str, str], names: Mapping[str, KeyPath], used: Collection[str]
+    environ: Mapping[str, str], names: Mapping[str, KeyPath], used: Collection[str], mistakes: Mistakes
 ) -> None:
     """Refuse a variable that is a setting's except for its underscores. Raises ConfigError.
 
@@ -376,7 +400,9 @@ def _check_underscores(
     for name, value in environ.items():
         meant = by_letters.get(name.replace("_", ""))
         if meant and name not in valid and name not in used and not is_of_kubernetes(name, value, names):
-            raise ConfigError(f"{name}: no such setting: rename the variable to {meant}")
+            mistakes.add(None, ConfigError(f"{name}: no such setting: rename the variable to {meant}"))
+            setting = meant if meant in names else meant.removesuffix(FILE)
+            mistakes.doubt([names.get(setting) or MINIO_VARIABLES[setting]])
 
 
 def _variable_hint(name: str, known: Collection[str]) -> str:
@@ -407,7 +433,7 @@ def _check_choice(settings: Settings, at: KeyPath, names: Collection[str] | None
 
 
 def _check_urls(
-    settings: Settings, choices: Choices, where: Where, with_source: Callable[[str], str]
+    settings: Settings, choices: Choices, report: Reporter, with_source: Callable[[str], str]
 ) -> Iterator[str]:
     """Check the storage URLs, and yield warnings. Raises ConfigError.
 
@@ -418,14 +444,15 @@ def _check_urls(
             try:
                 spec, values = read_url(url, choices.url_backends, settings.plugins.disabled)
             except BackendMissing as error:
-                yield f"{where(section, name)}: {error}"
+                yield f"{report.where(section, name)}: {error}"
             except ValueError as error:
-                raise ConfigError(f"{where(section, name)}: {error}") from None
+                report((section, name), str(error))
             else:
                 try:
                     target_section(spec, values, settings, section)
                 except ConfigError as error:
-                    raise ConfigError(with_source(str(error))) from None
+                    located = ConfigError(with_source(str(error)))
+                    report.mistakes.add((section, name), located, (section,), ("storage",))
 
 
 def _how_to_install(part: Part) -> str:
@@ -451,7 +478,7 @@ def _unused_backends(settings: Settings, written: Sequence[KeyPath], where: Wher
 
 
 def _check_complete(
-    settings: Settings, tree: SettingsTree, raw: Mapping[KeyPath, RawValue], where: Where
+    settings: Settings, tree: SettingsTree, raw: Mapping[KeyPath, RawValue], report: Reporter
 ) -> None:
     """Check that each section in use has its required settings. Raises ConfigError."""
     selected = {
@@ -461,16 +488,19 @@ def _check_complete(
     }
     for at in tree.plugin_sections:
         missing = tree.missing(at, raw) if len(at) == 1 or at in selected else None
-        if missing is not None and at in selected:
-            raise ConfigError(f"{where(*selected[at])}: set {dotted(missing)} too")
-        if missing is not None:
-            raise ConfigError(_with_source(f"{dotted(missing)}: must be set", raw, tree.leaves))
+        if missing is None:
+            continue
+        if at in selected:
+            report(selected[at], f"set {dotted(missing)} too", missing)
+        else:
+            error = ConfigError(_with_source(f"{dotted(missing)}: must be set", raw, tree.leaves))
+            report.mistakes.add(missing, error, missing)
 
 
-def _credentials(raw: Mapping[KeyPath, RawValue], where: Where) -> bool:
-    """Whether the first key pair was configured. Raises ConfigError if only one half of it was."""
+def _credentials(raw: Mapping[KeyPath, RawValue], report: Reporter) -> bool:
+    """Whether the first key pair was configured. Only one half of it is an error."""
     halves = [("auth", "access_key"), ("auth", "secret_key")]
     for one, other in (halves, reversed(halves)):
         if one in raw and other not in raw:
-            raise ConfigError(f"{where(*one)}: set {dotted(other)} too")
+            report(one, f"set {dotted(other)} too", other)
     return halves[0] in raw

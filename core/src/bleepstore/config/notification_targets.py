@@ -12,6 +12,7 @@ from dataclasses import fields
 from typing import Any
 
 from bleepstore.config.parsing.file import KeyPath
+from bleepstore.config.parsing.mistakes import AlreadyReported
 from bleepstore.config.parsing.setting_values import (
     Place,
     check_keys,
@@ -46,16 +47,17 @@ def read_targets(
     Targets of a feature that is not installed are left out. Without ``complete``, so are all of unknown
     types: their plugin may not have been loaded.
     """
-    found: dict[str, TargetSettings] = {}
-    for name, options in named_entries(value, place, "the name of each target").items():
-        inside = place.inside(str(name))
-        if not _NAME.fullmatch(str(name)):
+
+    def read(options: Any, inside: Place) -> TargetSettings | None:
+        name = inside.at[-1]
+        if not _NAME.fullmatch(name):
             raise inside.error("a target name can contain up to 64 letters, digits, hyphens and underscores")
         if not isinstance(options, dict):
             raise inside.error("expected a section with keys, such as {type: webhook, url: URL}")
-        target = _target(str(name), options, inside, kinds, complete=complete)
-        if target is not None:
-            found[target.name] = target
+        return _target(name, options, inside, kinds, complete=complete)
+
+    targets = place.read_entries(named_entries(value, place, "the name of each target"), read)
+    found = {target.name: target for target in targets.values() if target is not None}
     _check_arns(found.values(), place)
     return found
 
@@ -67,6 +69,8 @@ def _target(
     types = f"valid types are {', '.join(known)}"
     if "type" not in options:
         raise place.inside("type").error(f"must be set; {types}")
+    if place.mistakes.has_failed((*place.at, "type")):
+        raise AlreadyReported
     kind = convert(options["type"], str, place.inside("type"))
     spec = kinds.get(kind)
     if spec is None:
@@ -82,13 +86,17 @@ def _target(
         )
     check_keys(options, [*COMMON, *own_names], place)
     common = {key: value for key, value in options.items() if key in COMMON}
-    own = {key: value for key, value in options.items() if key not in COMMON}
-    section = read_section(own, spec.section, place)
+    own = {key: value for key, value in options.items() if key in own_names}
+    section = None
+    with place.mistakes.recording():  # the common settings can have errors too
+        section = read_section(own, spec.section, place)
     target: TargetSettings = read_section(
         common, TargetSettings, place, name=name, options=section, spec=spec
     )
     if target.arn and not re.fullmatch(r"arn:[^\s:]*:[^\s:]*:[^\s:]*:[^\s:]*:\S+", target.arn):
-        raise place.inside("arn").error(f"{target.arn!r} is not an ARN, such as arn:aws:sqs:us-east-1:1:jobs")
+        place.inside("arn").report(f"{target.arn!r} is not an ARN, such as arn:aws:sqs:us-east-1:1:jobs")
+    if section is None:
+        raise AlreadyReported
     return target
 
 
@@ -99,11 +107,7 @@ def _check_arns(targets: Iterable[TargetSettings], place: Place) -> None:
         for arn in target.arns:
             other = owners.setdefault(arn, target.name)
             if other != target.name:
-                raise (
-                    place.inside(target.name)
-                    .inside("arn")
-                    .error(f"{arn} already refers to the target {other}")
-                )
+                place.inside(target.name).inside("arn").report(f"{arn} already refers to the target {other}")
 
 
 def minio_switches(environ: Mapping[str, str]) -> Iterator[tuple[str, str]]:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import typing
 from collections.abc import Collection, Mapping
-from dataclasses import is_dataclass
+from dataclasses import is_dataclass, replace
 from typing import Any
 
 from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.parsing.file import KeyPath, dotted
-from bleepstore.config.parsing.setting_values import Place, RawValue, convert, field_types, section_error
+from bleepstore.config.parsing.mistakes import STRICT, Mistakes
+from bleepstore.config.parsing.setting_values import Place, RawValue, convert, create_section, field_types
 from bleepstore.notifications import TargetSpec
 from bleepstore.optional.bundled_parts import section_hint
 from bleepstore.optional.parts import PARTS
@@ -31,6 +32,7 @@ class SettingsTree:
         *,
         targets: Mapping[str, TargetSpec] | None = None,
         complete: bool = True,
+        mistakes: Mistakes = STRICT,
     ) -> None:
         """Combine the built-in settings with ``sections``, the dataclasses of plugins by dotted path.
 
@@ -38,6 +40,7 @@ class SettingsTree:
         could belong to a plugin are ignored.
         """
         self._targets = targets or {}
+        self.mistakes = mistakes
         self.leaves: dict[KeyPath, Any] = {}
         """Type by path."""
         self._shapes: dict[KeyPath, type] = {}
@@ -70,8 +73,8 @@ class SettingsTree:
 
     def take(self, tree: Any, place: Place, raw: dict[KeyPath, RawValue]) -> None:
         """Read a section of a file. Raises ConfigError."""
-        if tree is None:
-            return  # a section with all its keys commented out
+        if tree is None or self.mistakes.has_failed(place.at):
+            return  # all its keys are commented out, or its variable is missing
         switch = (*place.at, "enabled")
         if isinstance(tree, bool | str) and self.leaves.get(switch) is bool:
             raw[switch] = RawValue(tree, place)  # ``console: off``
@@ -88,19 +91,26 @@ class SettingsTree:
             if inside.at in self.leaves:
                 raw[inside.at] = RawValue(value, inside)
             elif inside.at in self._shapes:
-                self.take(value, inside, raw)
+                with self.mistakes.recording(inside.at):
+                    self.take(value, inside, raw)
             elif inside.at in self.absent:
                 self.ignored += [inside] if value else []
             elif self._complete or place.at not in EXTENSIBLE:
-                raise inside.error(f"unknown key{self._hint(inside.at)}")
+                hint, meant = self._hint(inside.at)
+                inside.report(f"unknown key{hint}")
+                absent = (at for key, at in self._keys_in(place.at).items() if key not in tree)
+                self.mistakes.doubt(meant or absent)
 
     def _keys_in(self, section: KeyPath) -> dict[str, KeyPath]:
         return {path[-1]: path for path in (*self.leaves, *self._shapes) if path and path[:-1] == section}
 
-    def _hint(self, at: KeyPath) -> str:
-        """A hint: its plugin, the same key further down or elsewhere, a similar one, or all keys."""
+    def _hint(self, at: KeyPath) -> tuple[str, list[KeyPath]]:
+        """A hint: its plugin, the same key further down or elsewhere, a similar one, or all keys.
+
+        The second result has the setting that was probably meant, if there is one.
+        """
         if hint := section_hint(dotted(at)):
-            return hint
+            return hint, [at]
         siblings = self._keys_in(at[:-1])
         from difflib import get_close_matches  # imported here, because it is needed only after a mistake
 
@@ -109,10 +119,10 @@ class SettingsTree:
         similar = [siblings[name] for name in get_close_matches(at[-1], siblings, n=1, cutoff=0.55)]
         near = [path for path in same if path[0] == at[0] or not at[1:]]
         if found := below or similar or near:
-            return f", did you mean {dotted(found[0])}?"
+            return f", did you mean {dotted(found[0])}?", found[:1]
         if same:  # a word such as ``url`` may mean something else there
-            return f", did you mean {dotted(same[0])}? Valid keys here are {', '.join(siblings)}"
-        return f"; valid keys are {', '.join(siblings)}"
+            return f", did you mean {dotted(same[0])}? Valid keys here are {', '.join(siblings)}", []
+        return f"; valid keys are {', '.join(siblings)}", []
 
     def build(self, raw: Mapping[KeyPath, RawValue]) -> Settings:
         """Create the settings. Raises ConfigError.
@@ -120,11 +130,11 @@ class SettingsTree:
         The section of a plugin is left out if a required key is missing. The caller checks with
         :meth:`missing` whether the selected engine needs it.
         """
-        sections = {
-            ".".join(at): self._build(shape, at, raw)
-            for at, shape in self._plugins.items()
-            if self.missing(at, raw) is None
-        }
+        sections = {}
+        for at, shape in self._plugins.items():
+            if self.missing(at, raw) is None:
+                with self.mistakes.recording(at):
+                    sections[".".join(at)] = self._build(shape, at, raw)
         return Settings(**self._values(Settings, (), raw), sections=sections)
 
     def missing(self, at: KeyPath, raw: Mapping[KeyPath, RawValue]) -> KeyPath | None:
@@ -142,36 +152,41 @@ class SettingsTree:
 
     def _build(self, shape: type, at: KeyPath, raw: Mapping[KeyPath, RawValue]) -> Any:
         values = self._values(shape, at, raw)
-        try:
-            return shape(**values)
-        except ValueError as error:  # from a plugin's __post_init__
-
-            def build_without(name: str) -> Any:
-                return shape(**{key: one for key, one in values.items() if key != name})
-
-            inside = [one for path, one in raw.items() if path[: len(at)] == at]
-            if not inside:
+        given = {name: self._given(raw[(*at, name)]) for name in values if (*at, name) in raw}
+        first = next((one.place for path, one in raw.items() if path[: len(at)] == at), None)
+        if first is None:
+            try:
+                return shape(**values)
+            except ValueError as error:  # from a plugin's __post_init__
                 raise ConfigError(f"{dotted(at)}: {error}") from error
-            given = {name: raw[(*at, name)] for name in values if (*at, name) in raw}
-            place = Place(at, inside[0].place.source)
-            raise section_error(str(error), place, given, build_without) from error
+        section = create_section(shape, values, Place(at, first.source, mistakes=self.mistakes), given)
+        return self._build(shape, at, raw) if section is None else section
 
     def _values(self, shape: type, at: KeyPath, raw: Mapping[KeyPath, RawValue]) -> dict[str, Any]:
         values = {}
         for item in settable(shape):
             path = (*at, item.name)
-            if path in self._plugins:
+            if path in self._plugins or self.mistakes.has_failed(path):
                 continue
             if path in self._shapes:
-                values[item.name] = self._build(self._shapes[path], path, raw)
-            elif path == TARGETS and path in raw:
-                targets = raw[path].value
-                place = raw[path].place
-                values[item.name] = read_targets(targets, place, self._targets, complete=self._complete)
-            elif path in USER_SETTINGS and path in raw:
-                from bleepstore.config.user_entries import read_setting  # most servers have none
-
-                values[item.name] = read_setting(raw[path].value, raw[path].place)
+                with self.mistakes.recording(path):
+                    values[item.name] = self._build(self._shapes[path], path, raw)
             elif path in raw:
-                values[item.name] = convert(raw[path].value, self.leaves[path], raw[path].place)
+                with self.mistakes.recording(path):
+                    values[item.name] = self._convert(path, self._given(raw[path]))
         return values
+
+    def _given(self, raw: RawValue) -> RawValue:
+        """The value with a place that reports to :attr:`mistakes`, whatever its source is."""
+        if raw.place.mistakes is self.mistakes:
+            return raw
+        return RawValue(raw.value, replace(raw.place, mistakes=self.mistakes))
+
+    def _convert(self, path: KeyPath, raw: RawValue) -> Any:
+        if path == TARGETS:
+            return read_targets(raw.value, raw.place, self._targets, complete=self._complete)
+        if path in USER_SETTINGS:
+            from bleepstore.config.user_entries import read_setting  # most servers have none
+
+            return read_setting(raw.value, raw.place)
+        return convert(raw.value, self.leaves[path], raw.place)

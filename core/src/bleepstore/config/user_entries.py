@@ -18,6 +18,7 @@ from typing import Any
 from bleepstore.auth.policies.policy_mistakes import policy_mistakes
 from bleepstore.auth.users.built_in_policies import RIGHTS
 from bleepstore.config.parsing.file import KeyPath, dotted, json_lines, read_text, read_value, read_yaml
+from bleepstore.config.parsing.mistakes import AlreadyReported
 from bleepstore.config.parsing.setting_values import Place, convert
 from bleepstore.config.user_checks import policy_fault
 from bleepstore.secret import Secret
@@ -49,7 +50,7 @@ def read_setting(value: Any, place: Place) -> Any:
     if not isinstance(value, dict | None):
         raise place.error("expected a section with a name for each entry")
     read = _group if name == "groups" else _policy
-    return {key: read(entry, place.inside(key)) for key, entry in (value or {}).items()}
+    return place.read_entries(value or {}, read)
 
 
 def _parsed(text: str, place: Place) -> tuple[Any, Place]:
@@ -79,7 +80,7 @@ def _split(text: str, separator: str) -> list[str]:
 def _list(value: Any, place: Place, read: Callable[[Any, Place], Any]) -> tuple[Any, ...]:
     if not isinstance(value, list | None):
         raise place.error("expected a list")
-    return tuple(read(item, place.inside(f"[{n}]")) for n, item in enumerate(value or ()))
+    return place.read_items(value or (), read)
 
 
 def _user(value: Any, place: Place) -> IamUserSettings:
@@ -123,23 +124,34 @@ def _fields(value: Any, kind: type, place: Place) -> dict[str, Any]:
             similar = get_close_matches(key, names, n=1)
             hint = f", did you mean {similar[0]}?" if similar else f"; valid keys are {', '.join(names)}"
             source = place.source((*place.at, key))
-            raise ConfigError(f"{source}: {dotted(place.at)}: has an unknown key{hint}")
+            error = ConfigError(f"{source}: {dotted(place.at)}: has an unknown key{hint}")
+            place.mistakes.add((*place.at, str(key)), error)
+            place.doubt_keys(key, value, names)
     # `config show` writes null for a setting without a value.
-    return {key: _READERS[key](item, place.inside(key)) for key, item in value.items() if item is not None}
+    given = {key: item for key, item in value.items() if item is not None}
+    return place.read_entries(given, lambda item, inside: _READERS[inside.at[-1]](item, inside))
 
 
 def _with_key_pair(fields: dict[str, Any], place: Place) -> dict[str, Any]:
-    """The fields of an entry, with the secret key from its file."""
+    """The fields of an entry, with the secret key from its file.
+
+    A key that has failed is empty, so that the rest of the entry can still be checked.
+    """
+    in_file = place.inside("secret_key_file")
+    secret_at = (*place.at, "secret_key")
+    pair = {"access_key": "", "secret_key": Secret("")}
     if "access_key" not in fields:
-        raise place.inside("access_key").error("must be set")
+        place.inside("access_key").report("must be set", (*place.at, "access_key"))
     if ("secret_key" in fields) == ("secret_key_file" in fields):
-        raise place.error("set either secret_key or secret_key_file")
-    if "secret_key" in fields:
-        return fields
-    place = place.inside("secret_key_file")
-    path = fields["secret_key_file"]
-    text = read_text(path, f"{place}: ").strip("\n")
-    return {**fields, "secret_key": _secret(text, place.with_lines({}, path))}
+        error = place.error("set either secret_key or secret_key_file")
+        place.mistakes.add(secret_at, error, secret_at, in_file.at)
+        return {**pair, **fields, "secret_key_file": None}
+    if "secret_key_file" in fields:
+        path = fields["secret_key_file"]
+        with place.mistakes.recording(in_file.at):
+            text = read_text(path, f"{in_file}: ").strip("\n")
+            pair["secret_key"] = _secret(text, in_file.with_lines({}, path))
+    return {**pair, **fields}
 
 
 def _text(value: Any, place: Place) -> str:
@@ -164,6 +176,8 @@ def _names(value: Any, place: Place) -> tuple[str, ...]:
 
 
 def _rights(value: Any, place: Place) -> tuple[str, ...]:
+    if isinstance(value, dict) and place.mistakes.lie_in(place.at):
+        raise AlreadyReported
     if isinstance(value, dict):  # the dashes of the list are missing
         value = [{name: target} for name, target in value.items()]
     return _list(_split(value, ",") if isinstance(value, str) else value, place, _right)
@@ -173,6 +187,8 @@ def _right(value: Any, place: Place) -> str:
     """YAML reads ``read-write: lake``, with a space, as a section."""
     if not isinstance(value, dict):
         return _without_space(_text(value, place))
+    if place.mistakes.lie_in(place.at):
+        raise AlreadyReported
     name, target = next(iter(value.items()), ("", None))
     if len(value) != 1 or name not in RIGHTS or not isinstance(target, str) or not target:
         raise place.error(
@@ -200,6 +216,8 @@ class PolicyFile(PolicyDocument):
 
 def _policy(value: Any, place: Place) -> PolicyDocument:
     """A document as a section, as a text in JSON, or in a file. The result does not depend on its layout."""
+    if place.mistakes.lie_in(place.at):
+        raise AlreadyReported  # a variable in the document is missing
     path: Path | None = None
     lines: dict[KeyPath, int] = {}
     if isinstance(value, str) and not value.lstrip().startswith("{"):

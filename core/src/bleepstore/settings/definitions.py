@@ -12,7 +12,17 @@ from bleepstore.terminal import CommandFailed
 
 
 class ConfigError(CommandFailed):
-    """The configuration cannot be used. The message names the setting, and what to do."""
+    """The configuration cannot be used. Each message names a setting, and what to do."""
+
+    def __init__(self, *messages: str) -> None:
+        self.args = tuple(" ".join(message.splitlines()) for message in messages)
+
+    @property
+    def lines(self) -> tuple[str, ...]:
+        return self.args
+
+    def __str__(self) -> str:
+        return "\n".join(self.args)
 
 
 REQUIRED: Any = MISSING

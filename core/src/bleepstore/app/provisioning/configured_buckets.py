@@ -63,20 +63,23 @@ def _merged(earlier: BucketSettings, later: BucketSettings) -> BucketSettings:
 def check_buckets(settings: Settings, objects: ObjectStore) -> None:
     """Check the buckets' names, and that the backend has the versions they need. Raises ConfigError."""
     accounts = ConfiguredAccounts(settings.auth)
+    errors = []
     for bucket in configured_buckets(settings):
         if bucket.keep_deleted is not None and not objects.keeps_versions:
             from bleepstore.upkeep.keep_deleted import NO_VERSIONS
 
-            raise ConfigError(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
+            errors.append(f"buckets: {bucket.name}: keep_deleted: {NO_VERSIONS} Remove the setting.")
         if bucket.versioning and not objects.keeps_versions:
             from bleepstore.s3.bucket.versioning import NO_VERSIONING
 
-            raise ConfigError(f"buckets: {bucket.name}: versioning: {NO_VERSIONING} Remove the setting.")
+            errors.append(f"buckets: {bucket.name}: versioning: {NO_VERSIONING} Remove the setting.")
         owner = NamedBucket.parse(bucket.name).account(accounts)
         if objects.is_watched and owner is not None and owner.id != accounts.first.id:
-            raise ConfigError(
+            errors.append(
                 f"buckets: {bucket.name}: in a served folder, only the root account can own buckets"
             )
+    if errors:
+        raise ConfigError(*errors)
     bucket_references.check_buckets(settings, lambda _: "buckets")
 
 

@@ -70,7 +70,7 @@ async def check_documents(services: Services, *, has_store: bool) -> dict[str, d
             name = NamedBucket.parse(entry.name).name
             documents[name] = await declared_documents(services, entry, errors, has_store=has_store)
     if errors:
-        raise ConfigError("\n".join(errors))
+        raise ConfigError(*errors)
     return documents
 
 
@@ -118,7 +118,7 @@ class Provisioning:
                     # The database of a node may be behind, and it catches up only if the node runs.
                     errors += [] if metadata.replicated else change.errors
         if errors := [*absent_sources(undeclared), *errors]:
-            raise ConfigError("\n".join(errors))
+            raise ConfigError(*errors)
         return lines
 
     async def preview(self) -> list[str]:
@@ -209,7 +209,7 @@ class Provisioning:
             await apply_quotas(self._services)
             self._has_quotas = True
         if errors:
-            raise ConfigError("\n".join(errors))
+            raise ConfigError(*errors)
 
     async def _apply(self, name: str) -> None:
         services = self._services

@@ -19,6 +19,7 @@ from bleepstore.app.provisioning.user_changes import EntryChange
 from bleepstore.auth.policies.named_buckets import NamedBucket
 from bleepstore.auth.users.iam_records import GroupRecord, PolicyRecord, UserRecord
 from bleepstore.config.parsing.file import dotted
+from bleepstore.config.parsing.mistakes import Reporter
 from bleepstore.config.user_checks import check_users
 from bleepstore.exchange import Services
 from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
@@ -42,7 +43,7 @@ class UserProvisioning:
         """Check that the configured users are valid, and can be stored. Raises ConfigError."""
         settings = services.settings
         # If a program embeds the server, the loader of the configuration has not checked the settings.
-        check_users(settings, lambda *at: dotted(at))
+        check_users(settings, Reporter(lambda *at: dotted(at)))
         if services.metadata.iam_seq is None:
             raise ConfigError(f"users: the metadata engine {settings.metadata.engine} cannot store users")
         self._services = services

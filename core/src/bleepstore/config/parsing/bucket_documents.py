@@ -6,14 +6,17 @@ Each becomes the JSON of ``aws s3api``. The checks of the S3 operations need the
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 from bleepstore._time_units import DAY
+from bleepstore.config.notification_targets import TARGETS
 from bleepstore.config.parsing.file import KeyPath, read_value, read_yaml
+from bleepstore.config.parsing.mistakes import AlreadyReported
 from bleepstore.config.parsing.setting_values import Place, convert, nearest, read_section
 from bleepstore.settings import BucketDocument, ConfigError, Duration
 from bleepstore.xml.json_form import InvalidJson, from_json
@@ -56,25 +59,77 @@ def read_document(value: Any, place: Place) -> ConfiguredDocument:
         path = None if is_json else convert(value, Path, place)
         value, place = _parsed(value, path, place)
 
+    places: dict[KeyPath, Place] = {(): place}
     if setting == "policy":
         value = _policy(value, place)
-        places = dict(_places(value, place))
-    elif isinstance(value, list):
+    if isinstance(value, list):
         key, read_rule = _SHORT_FORMS[setting]
-        places = {(key, f"[{n}]"): place.inside(f"[{n}]") for n in range(len(value))}
-        value = {key: [read_rule(rule, at) for rule, at in zip(value, places.values(), strict=True)]}
+        value = {key: _rules(value, place, key, read_rule, places)}
     elif isinstance(value, dict):
-        places = dict(_places(value, place))
+        members = place.read_entries(value, partial(_member, setting, places))
+        if len(members) < len(value):
+            raise AlreadyReported
+        value = members
     else:
         raise place.error("expected a list of rules, the JSON of `aws s3api`, or the name of its file")
 
-    # YAML reads the version of a policy, and the date of a rule, as dates.
-    document = ConfiguredDocument(json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str))
+    document = ConfiguredDocument(_as_json(value))
     document.path = path
-    document.places = {at: inner.with_file() for at, inner in {(): place, **places}.items()}
-    if setting != "policy":
-        _check_shape(setting, json.loads(document), place)
+    document.places = {at: inner.with_file() for at, inner in places.items()}
     return document
+
+
+def _as_json(value: Any) -> str:
+    # YAML reads the version of a policy, and the date of a rule, as dates.
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str)
+
+
+def _member(setting: str, places: dict[KeyPath, Place], value: Any, place: Place) -> Any:
+    """Read a key at the top of a document in the JSON of ``aws s3api``."""
+    key = place.at[-1]
+    whole = replace(place, at=place.at[:-1])
+
+    def checked(part: Any, inside: Place) -> Any:
+        if place.mistakes.lie_in(inside.at):
+            raise AlreadyReported  # a variable in it is missing
+        if inside is place:
+            _check_shape(setting, {key: part}, whole)
+        else:
+            _check_shape(setting, {key: [part]}, whole, index=inside.at[-1])
+        return part
+
+    if not isinstance(value, list):
+        return checked(value, place)
+    _check_shape(setting, {key: []}, whole)
+    return _rules(value, place, key, checked, places)
+
+
+def _rules(
+    items: list[Any], place: Place, key: str, read: Callable[[Any, Place], Any], places: dict[KeyPath, Place]
+) -> list[Any]:
+    """Read the rules or statements of the list ``key``, and add their ``places``."""
+    rules: list[Any] = []
+
+    def add(item: Any, inside: Place) -> None:
+        rule = read(item, inside)
+        if _has_failed_target(rule, inside):
+            raise AlreadyReported
+        places[key, f"[{len(rules)}]"] = inside
+        rules.append(rule)
+
+    place.read_items(items, add)
+    if items and not rules:
+        raise AlreadyReported  # an empty list could be another error
+    return rules
+
+
+def _has_failed_target(rule: Any, place: Place) -> bool:
+    target = rule.get("QueueArn") if isinstance(rule, dict) else None
+    if not isinstance(target, str):
+        return False
+    if target.startswith("arn:"):  # any target can have this ARN
+        return place.mistakes.affect(TARGETS)
+    return place.mistakes.may_hide((*TARGETS, target))
 
 
 def _parsed(text: str, path: Path | None, place: Place) -> tuple[Any, Place]:
@@ -83,12 +138,6 @@ def _parsed(text: str, path: Path | None, place: Place) -> tuple[Any, Place]:
     except ConfigError as error:
         raise place.error(str(error)) from None
     return value, place if path is None else place.with_lines(lines, path)
-
-
-def _places(document: dict[str, Any], place: Place) -> Iterator[tuple[KeyPath, Place]]:
-    for key, items in document.items():
-        for n in range(len(items)) if isinstance(items, list) else ():
-            yield (key, f"[{n}]"), place.inside(key).inside(f"[{n}]")
 
 
 def _policy(value: Any, place: Place) -> dict[str, Any]:
@@ -100,15 +149,18 @@ def _policy(value: Any, place: Place) -> dict[str, Any]:
     return value
 
 
-def _check_shape(setting: str, document: dict[str, Any], place: Place) -> None:
+def _check_shape(setting: str, part: dict[str, Any], place: Place, index: str = "") -> None:
+    """Check a part of the document at ``place``. ``index``: of the only rule in the part."""
+    document = json.loads(_as_json(part))
     try:
         if setting == "lifecycle":
             document.pop(MINIMUM_SIZE, None)
             from_json(LifecycleConfiguration, document)
-        else:
+        elif setting == "notifications":
             from_json(NotificationConfiguration, document)
     except InvalidJson as error:
-        raise replace(place, at=(*place.at, *error.at)).error(str(error)) from None
+        at = (*error.at[:1], index, *error.at[2:]) if index else error.at
+        raise replace(place, at=(*place.at, *at)).error(str(error)) from None
 
 
 def _expiry_rule(value: Any, place: Place) -> dict[str, Any]:
@@ -123,7 +175,8 @@ def _notification_rule(value: Any, place: Place) -> dict[str, Any]:
     rule: _Notification = read_section(value, _Notification, place)
     expected = f"expected {', '.join(EVENTS)}, or the name of an S3 event such as s3:ObjectCreated:Put"
     if not rule.events:
-        raise place.inside("events").error(expected)
+        place.inside("events").report(expected, (*place.at, "events"))
+        raise AlreadyReported
     for event in rule.events:
         if event not in EVENTS and not event.startswith("s3:"):
             raise place.inside("events").error(expected + nearest(event, EVENTS))

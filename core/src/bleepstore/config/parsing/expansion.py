@@ -13,6 +13,7 @@ from typing import Any
 
 from bleepstore.config.parsing.file import ConfigFile, KeyPath
 from bleepstore.config.parsing.key_mistakes import NOT_EXPANDED, VARIABLE
+from bleepstore.config.parsing.mistakes import STRICT, Mistakes
 from bleepstore.config.parsing.setting_values import Place
 from bleepstore.secret import Secret
 
@@ -29,14 +30,20 @@ class Expansion:
     """Expands the values of one file, and remembers the variables that it used."""
 
     def __init__(
-        self, file: ConfigFile, environ: Mapping[str, str], ignored: Collection[KeyPath] = ()
+        self,
+        file: ConfigFile,
+        environ: Mapping[str, str],
+        ignored: Collection[KeyPath] = (),
+        mistakes: Mistakes = STRICT,
     ) -> None:
         """Prepare to expand a file. Variables may be missing in the ``ignored`` sections."""
         self._file = file
         self._environ = environ
         self._ignored = ignored
         self._references: dict[KeyPath, str] = {}
-        self.place = Place((), self._source, file.path.absolute().parent, references=self._references)
+        self.place = Place(
+            (), self._source, file.path.absolute().parent, references=self._references, mistakes=mistakes
+        )
         """The place of the whole file."""
         self.values: dict[str, str] = {}
         """The values of the variables that were read, or their defaults, by name."""
@@ -58,7 +65,10 @@ class Expansion:
             return [self.expand(item, place.inside(f"[{n}]")) for n, item in enumerate(value)]
         if isinstance(value, str) and re.fullmatch(rf"(?:{VARIABLE})(/.*)?", value):
             place.warn(NOT_EXPANDED)
-        return self._text(value, place) if isinstance(value, str) and "${" in value else value
+        if isinstance(value, str) and "${" in value:
+            with place.mistakes.recording(place.at):
+                return self._text(value, place)
+        return value
 
     def _text(self, text: str, place: Place) -> str:
         if text.startswith("$${"):

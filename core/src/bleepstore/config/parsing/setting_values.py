@@ -17,6 +17,7 @@ from typing import Any
 from bleepstore._values import HashableValue
 from bleepstore.config.parsing.file import Base60, ConfigFile, KeyPath, dotted
 from bleepstore.config.parsing.key_mistakes import GUESSABLE, is_variable, key_mistakes
+from bleepstore.config.parsing.mistakes import STRICT, AlreadyReported, Mistakes
 from bleepstore.interprocess import system
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import (
@@ -68,6 +69,8 @@ class Place(HashableValue):
     """``${NAME}`` for each value of a file that was expanded; ``${NAME:-}`` if its default is empty."""
     file: ConfigFile | None = None
     """The file with the value, if the source only names it, as a variable ``NAME_FILE`` does."""
+    mistakes: Mistakes = STRICT
+    """Receives the errors in the keys and items of the value."""
 
     def reference_at(self, at: KeyPath) -> str:
         """The variable that has the value at a path, or a list or section around it; or ``""``."""
@@ -77,7 +80,34 @@ class Place(HashableValue):
     def inside(self, name: str) -> Place:
         """The place of a key or an item inside of this value."""
         # Each value of a file has a place, and `replace` takes five times as long.
-        return Place((*self.at, name), self.source, self.folder, self.warnings, self.references, self.file)
+        at = (*self.at, name)
+        return Place(at, self.source, self.folder, self.warnings, self.references, self.file, self.mistakes)
+
+    def read_entries(self, entries: Mapping[Any, Any], read: Callable[[Any, Place], Any]) -> dict[Any, Any]:
+        """Read each value of a section. Those that fail are left out."""
+        found = {}
+        for key, value in entries.items():
+            inside = self.inside(str(key))
+            if not self.mistakes.has_failed(inside.at):
+                with self.mistakes.recording(inside.at):
+                    found[key] = read(value, inside)
+        return found
+
+    def read_items(self, items: Sequence[Any], read: Callable[[Any, Place], Any]) -> tuple[Any, ...]:
+        """Read each item of a list. Those that fail are left out."""
+        found = self.read_entries({f"[{n}]": item for n, item in enumerate(items)}, read)
+        self.mistakes.keep(self.at, found)
+        return tuple(found.values())
+
+    def report(self, text: str, *causes: KeyPath) -> None:
+        """Fail the value, and go on if the errors are collected. See :meth:`Mistakes.add`."""
+        self.mistakes.add(self.at, self.error(text), *causes)
+
+    def doubt_keys(self, unknown: Any, section: Collection[Any], names: Sequence[str]) -> None:
+        """Note which absent keys of this section an unknown key may have meant."""
+        absent = [name for name in names if name not in section]
+        similar = [name for name in absent if nearest(str(unknown), [name])]
+        self.mistakes.doubt((*self.at, name) for name in similar or absent)
 
     def __str__(self) -> str:
         return f"{self.source(self.at)}: {dotted(self.at)}"
@@ -231,13 +261,14 @@ def named_entries(value: Any, place: Place, wanted: str) -> dict[Any, Any]:
 
 def _named_sections(value: Any, kind: type, place: Place) -> dict[str, Any]:
     """Convert ``{NAME: SECTION}`` or ``{NAME: TEXT}``."""
-    sections = {}
-    for name, section in named_entries(value, place, "a name for each entry").items():
-        inside = place.inside(str(name))
-        if not re.fullmatch(r"[\w.-]{1,64}", str(name), re.ASCII):
+
+    def read(section: Any, inside: Place) -> Any:
+        if not re.fullmatch(r"[\w.-]{1,64}", inside.at[-1], re.ASCII):
             raise inside.error("a name can contain up to 64 letters, digits, dots, hyphens and underscores")
-        sections[str(name)] = (_plain if kind is str else read_section)(section, kind, inside)
-    return sections
+        return (_plain if kind is str else read_section)(section, kind, inside)
+
+    sections = place.read_entries(named_entries(value, place, "a name for each entry"), read)
+    return {str(name): section for name, section in sections.items()}
 
 
 def _either(value: Any, kinds: Sequence[Any], place: Place) -> Any:
@@ -323,7 +354,7 @@ def _list(value: Any, kind: Any, place: Place) -> tuple[Any, ...]:
     if not isinstance(items, Sequence) or isinstance(items, bytes):
         # A list of users contains secrets, so the message does not show the value.
         raise place.error("expected a list") if is_dataclass(kind) else place.wrong("a list", value)
-    return tuple(convert(item, kind, place.inside(f"[{n}]")) for n, item in enumerate(items))
+    return place.read_items(items, lambda item, inside: convert(item, kind, inside))
 
 
 def _parsed(text: str, place: Place, *, plain: bool) -> Any:
@@ -366,44 +397,69 @@ def check_keys(section: Collection[Any], names: Sequence[str], place: Place) -> 
     for key in section:
         if key not in names:
             hint = nearest(str(key), names) or f"; valid keys are {', '.join(names)}"
-            raise place.inside(str(key)).error(f"unknown key{hint}")
+            place.inside(str(key)).report(f"unknown key{hint}")
+            place.doubt_keys(key, section, names)
 
 
 def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
     """Convert a dictionary to a dataclass. ``known``: fields that are not in the configuration."""
+    if place.mistakes.has_failed(place.at):
+        raise AlreadyReported
     if not isinstance(value, dict):
         raise place.error("expected a section with keys")
     hints = field_types(kind)
     check_keys(value, [item.name for item in settable(kind) if item.name not in known], place)
     for item in fields(kind):
         if not has_default(item) and item.name not in {**value, **known}:
-            raise place.inside(item.name).error("must be set")
-    values = {key: convert(inner, hints[key], place.inside(key)) for key, inner in value.items()}
+            place.inside(item.name).report("must be set", (*place.at, item.name))
+    values = place.read_entries(value, lambda inner, inside: convert(inner, hints[inside.at[-1]], inside))
     for item in fields(kind):
         is_nested = is_dataclass(hints[item.name]) and item.default_factory is hints[item.name]
         if is_nested and item.name not in {**value, **known}:  # it can have required settings
             values[item.name] = read_section({}, hints[item.name], place.inside(item.name))
-    try:
-        return kind(**values, **known)
-    except ValueError as error:  # of a plugin's __post_init__
-
-        def build_without(name: str) -> Any:
-            return kind(**{key: one for key, one in values.items() if key != name}, **known)
-
-        given = {key: RawValue(inner, place.inside(key)) for key, inner in value.items()}
-        raise section_error(str(error), place, given, build_without) from error
+    given = {key: RawValue(value[key], place.inside(key)) for key in values if key in value}
+    section = create_section(kind, {**values, **known}, place, given)
+    return read_section(value, kind, place, **known) if section is None else section
 
 
-def section_error(
-    text: str, place: Place, given: Mapping[str, RawValue], build_without: Callable[[str], object]
-) -> ConfigError:
-    """The error for a section whose dataclass has raised ValueError with this text.
+def create_section(kind: type, values: Mapping[str, Any], place: Place, given: Mapping[str, RawValue]) -> Any:
+    """Create a dataclass, which can check its values. ``given``: the configured ones. Raises ConfigError.
 
-    ``given``: its configured values. ``build_without``: creates the section without one of them.
+    Returns ``None`` if it has refused one value. The caller then reads the section again, without that value.
     """
+    mistakes = place.mistakes
+    affected = {item.name for item in fields(kind) if mistakes.affect((*place.at, item.name))}
+    if any(not has_default(item) and item.name in affected - values.keys() for item in fields(kind)):
+        raise AlreadyReported
+    try:
+        return kind(**values)
+    except ValueError as error:  # from __post_init__
+        text = str(error)
+
     name, _, rest = text.partition(": ")
     if name in given:
-        return entry_in(given[name], rest).error(rest)
+        refused = entry_in(given[name], rest)
+        if mistakes.has_failed(refused.at):
+            raise AlreadyReported
+        others = affected.intersection(re.findall(r"\w+", rest)) - {name}
+        refused.report(rest, *((*place.at, other) for other in others))
+        return None
+    if affected:
+        raise AlreadyReported  # the message can be about a value that was left out
+
+    def build_without(name: str) -> Any:
+        return kind(**{key: one for key, one in values.items() if key != name})
+
+    raise _section_error(text, place, given, build_without)
+
+
+def _section_error(
+    text: str, place: Place, given: Mapping[str, RawValue], build_without: Callable[[str], object]
+) -> ConfigError:
+    """The error for a message of a section that does not begin with the name of a configured value.
+
+    ``build_without``: creates the section without one of the ``given`` values.
+    """
     named = [word for word in re.findall(r"\w+", text) if word in given]
     causes = [name for name in (*named, *given) if _succeeds(build_without, name)]
     if not (causes or named):
