@@ -15,10 +15,11 @@ from bleepstore.auth.regions import default_region
 from bleepstore.cli.console_port import OPTION
 from bleepstore.cli.launcher import Launcher, Sources, run_server
 from bleepstore.cli.options import add_store_options, discover_plugins
+from bleepstore.config.bucket_entries import bucket
 from bleepstore.config.bucket_references import check_buckets
 from bleepstore.config.data_directory import CLOUDS, FILES
 from bleepstore.config.loader import disabled_plugins, find_file
-from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place, bucket
+from bleepstore.config.parsing.setting_values import COMMAND_LINE, Place
 from bleepstore.config.storage_urls import read_url
 from bleepstore.settings import BucketSettings, ConfigError, Settings
 from bleepstore.terminal import print_result

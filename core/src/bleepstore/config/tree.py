@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import is_dataclass, replace
 from typing import Any
 
+from bleepstore.config.bucket_entries import read_buckets
 from bleepstore.config.notification_targets import TARGETS, read_targets
 from bleepstore.config.parsing.file import KeyPath, dotted
 from bleepstore.config.parsing.mistakes import STRICT, Mistakes
@@ -185,6 +186,8 @@ class SettingsTree:
     def _convert(self, path: KeyPath, raw: RawValue) -> Any:
         if path == TARGETS:
             return read_targets(raw.value, raw.place, self._targets, complete=self._complete)
+        if path == ("buckets",):
+            return read_buckets(raw.value, raw.place)
         if path in USER_SETTINGS:
             from bleepstore.config.user_entries import read_setting  # most servers have none
 

@@ -21,8 +21,6 @@ from bleepstore.config.parsing.mistakes import STRICT, AlreadyReported, Mistakes
 from bleepstore.interprocess import system
 from bleepstore.secret import Secret, SecretUrl
 from bleepstore.settings import (
-    BucketDocument,
-    BucketSettings,
     ByteSize,
     ConfigError,
     Duration,
@@ -146,6 +144,10 @@ class RawValue(HashableValue):
     place: Place
 
 
+Converter = Callable[[Any, Any, Place], Any]
+"""A function like :func:`convert`, for a value with types that only its caller knows."""
+
+
 def _shown(value: Any) -> str:
     """A value as in a file, at most 80 characters."""
     try:
@@ -162,14 +164,11 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
     origin = typing.get_origin(kind)
     arguments = typing.get_args(kind)
     if origin in (typing.Union, types.UnionType):
-        if BucketSettings in arguments:
-            return bucket(value, place)
-        is_unset = value is None or (value == "" and place.references.get(place.at, "").endswith(":-}"))
-        if is_unset and type(None) in arguments:
+        if is_unset(value, place) and type(None) in arguments:
             return None
         return _either(value, [a for a in arguments if a is not type(None)], place)
     if origin is tuple:
-        return _list(value, arguments[0], place)
+        return read_list(value, arguments[0], place)
     if origin is Mapping:
         return _named_sections(value, arguments[1], place)
     if origin is typing.Literal:
@@ -179,13 +178,14 @@ def convert(value: Any, kind: Any, place: Place) -> Any:
         return read_section(value, kind, place)
     if kind is Path:
         return _path(value, place)
-    if kind is BucketDocument:
-        from bleepstore.config.parsing.bucket_documents import read_document  # most servers have none
-
-        return read_document(value, place)
     if kind in (Secret, SecretUrl):
         return kind(_secret(value, place))
     return _plain(value, kind, place)
+
+
+def is_unset(value: Any, place: Place) -> bool:
+    """Whether an optional setting is null, or an empty ``${NAME:-}``."""
+    return value is None or (value == "" and place.references.get(place.at, "").endswith(":-}"))
 
 
 def _choice(value: Any, choices: Sequence[Any], place: Place) -> Any:
@@ -344,7 +344,7 @@ def _trimmed(key: str, place: Place) -> str:
     return key.rstrip()
 
 
-def _list(value: Any, kind: Any, place: Place) -> tuple[Any, ...]:
+def read_list(value: Any, kind: Any, place: Place, read: Converter = convert) -> tuple[Any, ...]:
     """A list, or the text of a list in a variable: JSON, or plain items separated by commas."""
     items = value
     if value is None:
@@ -354,7 +354,7 @@ def _list(value: Any, kind: Any, place: Place) -> tuple[Any, ...]:
     if not isinstance(items, Sequence) or isinstance(items, bytes):
         # A list of users contains secrets, so the message does not show the value.
         raise place.error("expected a list") if is_dataclass(kind) else place.wrong("a list", value)
-    return place.read_items(items, lambda item, inside: convert(item, kind, inside))
+    return place.read_items(items, lambda item, inside: read(item, kind, inside))
 
 
 def _parsed(text: str, place: Place, *, plain: bool) -> Any:
@@ -372,27 +372,6 @@ def _parsed(text: str, place: Place, *, plain: bool) -> Any:
     return items
 
 
-def bucket(value: Any, place: Place) -> str | BucketSettings:
-    """An entry of ``buckets``: ``NAME``, ``NAME:public-read``, or ``{NAME: {public: read, ...}}``.
-
-    Raises ConfigError.
-    """
-    if isinstance(value, str):
-        name, colon, access = value.partition(":")
-        if colon and access != "public-read":
-            raise place.wrong("NAME or NAME:public-read", value)
-        return BucketSettings(name=name, public="read") if colon else name
-    if not isinstance(value, dict) or len(value) != 1:
-        raise place.wrong("NAME or {NAME: {public: read}}", value)
-    ((name, options),) = value.items()
-    if options == "public-read":  # YAML reads ``NAME: public-read`` as a section
-        return BucketSettings(name=str(name), public="read")
-    found: BucketSettings = read_section(
-        options or {}, BucketSettings, place.inside(str(name)), name=str(name)
-    )
-    return found
-
-
 def check_keys(section: Collection[Any], names: Sequence[str], place: Place) -> None:
     for key in section:
         if key not in names:
@@ -401,7 +380,7 @@ def check_keys(section: Collection[Any], names: Sequence[str], place: Place) -> 
             place.doubt_keys(key, section, names)
 
 
-def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
+def read_section(value: Any, kind: type, place: Place, read: Converter = convert, /, **known: Any) -> Any:
     """Convert a dictionary to a dataclass. ``known``: fields that are not in the configuration."""
     if place.mistakes.has_failed(place.at):
         raise AlreadyReported
@@ -412,14 +391,14 @@ def read_section(value: Any, kind: type, place: Place, **known: Any) -> Any:
     for item in fields(kind):
         if not has_default(item) and item.name not in {**value, **known}:
             place.inside(item.name).report("must be set", (*place.at, item.name))
-    values = place.read_entries(value, lambda inner, inside: convert(inner, hints[inside.at[-1]], inside))
+    values = place.read_entries(value, lambda inner, inside: read(inner, hints[inside.at[-1]], inside))
     for item in fields(kind):
         is_nested = is_dataclass(hints[item.name]) and item.default_factory is hints[item.name]
         if is_nested and item.name not in {**value, **known}:  # it can have required settings
             values[item.name] = read_section({}, hints[item.name], place.inside(item.name))
     given = {key: RawValue(value[key], place.inside(key)) for key in values if key in value}
     section = create_section(kind, {**values, **known}, place, given)
-    return read_section(value, kind, place, **known) if section is None else section
+    return read_section(value, kind, place, read, **known) if section is None else section
 
 
 def create_section(kind: type, values: Mapping[str, Any], place: Place, given: Mapping[str, RawValue]) -> Any:

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Literal, NamedTuple, TypeAlias
 
 from bleepstore.auth.users.key_file import KeyFile
+from bleepstore.config.bucket_documents import ConfiguredDocument
 from bleepstore.config.data_directory import VARIABLES, configured_files, values_in
 from bleepstore.config.environment import SECRETS
-from bleepstore.config.parsing.bucket_documents import ConfiguredDocument
 from bleepstore.config.user_entries import PolicyFile
 from bleepstore.settings import Settings
 from bleepstore.storage.folder_urls import folder_of

@@ -11,7 +11,7 @@ from typing import Any
 
 from bleepstore import xml
 from bleepstore._time_units import DAY
-from bleepstore.config.parsing.bucket_documents import MINIMUM_SIZE
+from bleepstore.config.bucket_documents import MINIMUM_SIZE
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.http.object_headers import ARCHIVE_CLASSES, COLD_CLASSES
