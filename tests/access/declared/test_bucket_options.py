@@ -13,7 +13,9 @@ from tests.access.declared.declared_store import (
     policy,
     statement,
 )
+from tests.support.accounts import SECOND
 from tests.support.query_calls import outcome
+from tests.support.status_client import wait_for_problem
 
 DENY = statement("Deny", "private/*")
 RULE = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "a/"}, "Expiration": {"Days": 3}}
@@ -111,6 +113,14 @@ def test_removing_keep_deleted_does_not_suspend_declared_versioning(store):
     store.start(buckets=lake(versioning=True, keep_deleted="3d"))
     store.start(buckets=lake(versioning=True))
     assert store.versioning() == "Enabled"
+
+
+def test_options_for_a_bucket_of_another_owner_are_reported(store):
+    store.start(buckets=["lake"])
+    buckets = [{f"{SECOND.access_key}/lake": {"policy": policy(DENY)}}]
+    assert "options are not applied" in store.check(buckets=buckets)
+    store.start(buckets=buckets)
+    assert wait_for_problem(store.server, "buckets-not-applied")["subject"] == "lake"
 
 
 def test_start_that_a_bucket_refuses_changes_nothing(store):

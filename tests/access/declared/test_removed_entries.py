@@ -63,6 +63,35 @@ def test_removed_bucket_keeps_what_the_api_has_added(store):
     assert store.rule_ids() == ["own"]
 
 
+@pytest.mark.parametrize(
+    "edit",
+    [
+        {"Resource": ["arn:aws:s3:::lake/pub/*", "arn:aws:s3:::lake/shared/*"]},
+        {"Action": ["s3:GetObject", "s3:GetObjectTagging"]},
+        {"Condition": {"Bool": {"aws:SecureTransport": "false"}}},
+    ],
+)
+def test_grant_ends_with_its_entry_even_if_it_was_edited_with_the_api(store, edit):
+    given = statement("Allow", "pub/*")
+    store.start(buckets=lake(policy=policy(given), cors=["https://shop.example"]))
+    store.put_policy(given | edit)
+    (rule,) = store.s3.get_bucket_cors(**LAKE)["CORSRules"]
+    rule["AllowedOrigins"].append("https://other.example")
+    store.s3.put_bucket_cors(**LAKE, CORSConfiguration={"CORSRules": [rule]})
+    assert is_public(store.server, "pub/a")
+
+    store.start(buckets=[])
+    assert not is_public(store.server, "pub/a")
+    assert is_public(store.server, "shared/a") == ("Resource" in edit)
+    assert store.s3.get_bucket_cors(**LAKE)["CORSRules"][0]["AllowedOrigins"] == ["https://other.example"]
+
+
+def test_returning_bucket_cannot_suspend_the_versioning_that_keep_deleted_needs(store):
+    store.start(buckets=lake(keep_deleted="3d"))
+    store.start(buckets=[])
+    assert "keep-deleted lake off" in store.refusal(buckets=lake(versioning=False))
+
+
 def test_returning_bucket_gets_its_grants_again_and_only_an_edit_lifts_its_deny(store):
     store.start(buckets=lake(**EVERYTHING))
     store.start(buckets=[])

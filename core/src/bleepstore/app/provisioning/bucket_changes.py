@@ -21,7 +21,13 @@ from typing import Any, TypeAlias
 from bleepstore import xml
 from bleepstore._time_units import DAY
 from bleepstore.app.provisioning import policy_statements as statements
-from bleepstore.app.provisioning.bucket_rules import RULE_KINDS, content_of, cors_rule, in_days
+from bleepstore.app.provisioning.bucket_rules import (
+    RULE_KINDS,
+    content_of,
+    cors_rule,
+    in_days,
+    without_origins,
+)
 from bleepstore.app.provisioning.configured_buckets import APPLIED
 from bleepstore.app.provisioning.declared_documents import error_text, place_of
 from bleepstore.app.provisioning.entry_sources import Undeclared, is_present, source_of
@@ -37,7 +43,7 @@ from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.settings import BucketSettings
 from bleepstore.upkeep.event_delivery import NewSinks
-from bleepstore.upkeep.keep_deleted import ENABLED, keep_deleted
+from bleepstore.upkeep.keep_deleted import ENABLED, keep_deleted, kept_days
 from bleepstore.xml import shapes
 
 Values: TypeAlias = dict[str, Any]
@@ -200,11 +206,11 @@ class BucketChange:
         change = await PolicyChange.of(self._services, self._bucket, await self._read(POLICY))
 
         if self._has_changed("public"):
-            change.remove(statements.without(public, wanted_public + declared))
+            change.remove(public, kept=wanted_public + declared)
             change.add(wanted_public)
         if self._has_changed("policy"):
             earlier = [one for policy in self._earlier("policy") for one in statements.read_policy(policy)[1]]
-            change.remove(statements.without(earlier, wanted_public + declared))
+            change.remove(earlier, kept=wanted_public + declared)
             if self._entry is not None and declared:
                 change.replace_allows(root, declared, kept=wanted_public)
         try:
@@ -218,6 +224,8 @@ class BucketChange:
             self._steps.append(partial(change.commit, partial(self._put, POLICY)))
             for text in change.lines():
                 self._say(text)
+        if self._entry is None and change.is_public:
+            self._say("stays public, because of a statement that was put with the API")
 
     async def _plan_rules(self, option: str) -> None:
         if not self._has_changed(option):
@@ -226,11 +234,11 @@ class BucketChange:
         stored = await self._read(kind.document)
         body = self._documents.get(option)
         if body is None and option == "cors":
-            given = [cors_rule(origins) for origins in self._earlier(option)]
-            body = kind.without(stored, lambda rule: rule in given)
+            origins = {origin for origins in self._earlier(option) for origin in origins}
+            body = kind.edited(stored, partial(without_origins, origins=origins))
         elif body is None:
             ids = {id for value in self._earlier(option) if value for id in value["ids"]}
-            body = kind.without(stored, lambda rule: rule.id in ids)
+            body = kind.edited(stored, lambda rule: None if rule.id in ids else rule)
         if body == stored:
             return
 
@@ -265,6 +273,9 @@ class BucketChange:
             return
         needs = {OBJECT_LOCK: "object lock", REPLICATION: "replication"}
         need = next((text for name, text in needs.items() if name in self._bucket.documents), None)
+        keeps_deleted = await kept_days(self._services, self._bucket.id) is not None
+        if keeps_deleted and not self._has_changed("keep_deleted"):
+            need = f"keep_deleted, which `bleepstore admin keep-deleted {self._bucket.name} off` ends"
         if need is not None and not versioning:
             assert self._entry is not None
             text = f"cannot be false, because the bucket has {need}"

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Sequence, Set
 from typing import Any, NamedTuple
+from urllib.parse import unquote_plus
 
 from bleepstore import xml
 from bleepstore.events import NOTIFICATION
@@ -25,15 +26,14 @@ class RuleKind(NamedTuple):
         configuration: Any = xml.read(self.shape, self._split(body)[1])
         return [rule for field in self._lists() for rule in getattr(configuration, field)]
 
-    def without(self, body: bytes | None, is_removed: Callable[[Any], bool]) -> bytes | None:
-        """The document without some rules; ``None`` if no rule is left."""
-        if body is None or not any(map(is_removed, self.rules(body))):
+    def edited(self, body: bytes | None, edit: Callable[[Any], Any]) -> bytes | None:
+        """The document with edited rules. ``None`` removes a rule, and is the result if no rule is left."""
+        if body is None or all(edit(rule) == rule for rule in self.rules(body)):
             return body
         head, text = self._split(body)
         configuration: Any = xml.read(self.shape, text)
         for field in self._lists():
-            kept = (rule for rule in getattr(configuration, field) if not is_removed(rule))
-            setattr(configuration, field, tuple(kept))
+            setattr(configuration, field, tuple(filter(None, map(edit, getattr(configuration, field)))))
         return None if configuration == self.shape() else head + xml.write(configuration)
 
     def _lists(self) -> list[str]:
@@ -56,6 +56,14 @@ def cors_rule(origins: Sequence[str]) -> shapes.CORSRule:
     )
 
 
+def without_origins(rule: shapes.CORSRule, origins: Set[str]) -> shapes.CORSRule | None:
+    """Remove origins from a :func:`cors_rule`, to which others may have been added with the API."""
+    if rule != cors_rule(rule.allowed_origins):
+        return rule
+    others = [origin for origin in rule.allowed_origins if origin not in origins]
+    return cors_rule(others) if others else None
+
+
 def content_of(rule: Any) -> bytes:
     """A rule without its id, which changes if a rule is inserted before it."""
     return xml.write(type(rule)(**{**vars(rule), "id": None}))
@@ -68,7 +76,7 @@ def _describe_cors(rule: shapes.CORSRule) -> str:
 def _describe_notification(rule: Any) -> str:
     arn = next(value for field, value in vars(rule).items() if field.endswith("_arn"))
     filters = rule.filter.key.filter_rules if rule.filter and rule.filter.key else ()
-    conditions = "".join(f", {one.name} {one.value}" for one in filters)
+    conditions = "".join(f", {one.name} {unquote_plus(one.value or '')}" for one in filters)
     return f"the notification of {arn} ({', '.join(rule.events)}{conditions})"
 
 

@@ -49,6 +49,7 @@ RACE_ATTEMPTS = 10
 """Attempts for a bucket that other nodes change at the same time."""
 RACE_DELAY = 0.05
 """Seconds between these attempts."""
+_OTHER_OWNER = "the bucket belongs to another account"
 
 log = logging.getLogger("bleepstore")
 
@@ -74,6 +75,14 @@ async def check_documents(services: Services, *, has_store: bool) -> dict[str, d
     return documents
 
 
+def _has_options(entry: BucketSettings) -> bool:
+    return entry != BucketSettings(name=entry.name)
+
+
+def _not_applied(text: str, remedy: str, subject: str = "") -> Problem:
+    return Problem(kind="buckets-not-applied", subject=subject, severity="critical", text=text, remedy=remedy)
+
+
 class Provisioning:
     """The state of one process."""
 
@@ -88,6 +97,7 @@ class Provisioning:
         """The names of the buckets that are left; ``None`` before they were listed."""
         self._has_quotas = False
         self._undeclared: set[str] = set()
+        self._of_other_owners: set[str] = set()
         self._fault = ""
         """Why the last attempt failed."""
 
@@ -125,6 +135,11 @@ class Provisioning:
         """A line for each change that a start would make. Raises ConfigError if it would be refused."""
         of_buckets = await self.check_store()
         return [*([] if self.users is None else await self.users.preview()), *of_buckets]
+
+    def warnings(self) -> list[str]:
+        """The entries that :meth:`check_store` has found to be without effect."""
+        names = (self._entries[name].name for name in sorted(self._of_other_owners))
+        return [f"buckets: {name}: its options are not applied: {_OTHER_OWNER}" for name in names]
 
     async def run(self, services: Services) -> None:
         """The background task. It ends when all entries are applied."""
@@ -170,12 +185,17 @@ class Provisioning:
             change = bucket and await self._plan(name, bucket)
             if change and change.undeclared:
                 problems.append(change.undeclared.problem())
+        for name in sorted(self._of_other_owners):
+            entry = self._entries[name]
+            bucket = await services.metadata.bucket(name)
+            if bucket is not None and not is_named(services, "buckets", (entry.name,), bucket):
+                text = f"The options of {entry.name} in `buckets` are not applied: {_OTHER_OWNER}."
+                remedy = "Write the entry as OWNER/BUCKET, or choose another name, and restart."
+                problems.append(_not_applied(text, remedy, subject=name))
         if self._fault:
             text = f"Some configured buckets or quotas have not been applied: {self._fault}."
             remedy = "Fix the cause. The server retries every second; only a changed file needs a restart."
-            problems.append(
-                Problem(kind="buckets-not-applied", severity="critical", text=text, remedy=remedy)
-            )
+            problems.append(_not_applied(text, remedy))
         return problems
 
     def _fail(self, fault: str) -> None:
@@ -253,8 +273,11 @@ class Provisioning:
         if entry is not None and entry.only_creates:
             entry = None
         if entry and bucket and not is_named(self._services, "buckets", (entry.name,), bucket):
-            entry = None  # the entry means a bucket of another owner
-        has_options = entry is not None and entry != BucketSettings(name=entry.name)
+            # The start is not refused, or else any account could prevent it by taking a name.
+            if _has_options(entry):
+                self._of_other_owners.add(name)
+            entry = None
+        has_options = entry is not None and _has_options(entry)
         if not (has_options or (bucket is not None and APPLIED in bucket.documents)):
             return None
         from bleepstore.app.provisioning.bucket_changes import BucketChange  # most servers do not need it

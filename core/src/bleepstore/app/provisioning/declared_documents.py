@@ -22,7 +22,7 @@ from bleepstore.xml.json_form import InvalidJson
 
 OPTIONS = ("lifecycle", "notifications", "policy")
 _ID_KEYS = {"lifecycle": "ID", "notifications": "Id"}
-_USER_ARN = re.compile(r'"arn:aws:iam::[0-9]*:user/([^"]+)"')
+_USER_ARN = re.compile(r'"arn:aws:iam::[^:"]*:user/([^"]+)"')
 
 _Check = Callable[[dict[str, Any]], Awaitable[bytes | None]]
 

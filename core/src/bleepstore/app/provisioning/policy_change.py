@@ -49,8 +49,21 @@ class PolicyChange:
             change._stored_binding = await binding_of(services.metadata, bucket, stored) or Binding()
         return change
 
-    def remove(self, removed: list[Statement]) -> None:
+    def remove(self, removed: list[Statement], kept: list[Statement]) -> None:
+        """Remove statements, unless they are in ``kept``. An Allow is removed even if it was edited since."""
+        removed = statements.without(removed, kept)
+        missing = statements.without(removed, self._after)
         self._after = statements.without(self._after, removed)
+        for given in filter(statements.is_allow, missing):
+            left = (
+                statements.without_grant(one, given) if statements.without([one], kept) else one
+                for one in self._after
+            )
+            self._after = [one for one in left if one is not None]
+
+    @property
+    def is_public(self) -> bool:
+        return is_public(self._services, self._bucket, statements.write_policy(self._root, self._after))
 
     def add(self, added: list[Statement]) -> None:
         self._after = self._after + statements.without(added, self._after)

@@ -49,6 +49,24 @@ def without(statements: Iterable[Statement], others: Iterable[Statement]) -> lis
     return [statement for statement in statements if _normalized(statement) not in unwanted]
 
 
+def without_grant(statement: Statement, given: Statement) -> Statement | None:
+    """What is left of a statement if it is an edited form of the Allow ``given``, without that grant."""
+    if not is_allow(statement) or (statement.get("Sid") or "") != (given.get("Sid") or ""):
+        return statement
+    now, before = _normalized(statement), _normalized(given)
+    edited = {key for key in now.keys() | before.keys() if now.get(key) != before.get(key)}
+    lists = edited & {"Action", "Resource"} & now.keys() & before.keys()
+    extended = [key for key in lists if now[key] - before[key]]
+    is_same_otherwise = edited - lists <= {"Condition"} and all(now[key] & before[key] for key in lists)
+    if not is_same_otherwise:
+        return None if given.get("Sid") else statement
+    if not extended:
+        return None
+    # If both lists were extended, the new resources stay: nothing that the entry granted may be left.
+    key = max(extended)
+    return {**statement, key: sorted(now[key] - before[key])}
+
+
 def _normalized(value: Any) -> Any:
     if isinstance(value, dict):
         # ``"*"`` and ``{"AWS": "*"}`` are the same principal.

@@ -339,6 +339,8 @@ class EntryChange:
                     self.taken_keys[pair.access_key] = owner.decode()
                     return
             user.keys.append(key)
+            if self._read_bodies[user.document(user.name)] is not None:
+                self._log(logging.INFO, user, f"gets the access key {key.id}")
 
         stored = users.stored_secret(key)
         expires = expiry_of(pair)
