@@ -177,7 +177,7 @@ def test_removed_policy_without_a_deny_takes_no_other_permission_away(store):
     store.start(buckets=["lake"], users=users, policies={"writers": policy(WRITE)})
     iam = store.server.iam
     iam.attach_user_policy(UserName="app", PolicyArn=iam.list_policies(Scope="Local")["Policies"][0]["Arn"])
-    store.start(buckets=["lake"], users=users, policies={})
+    store.start(buckets=["lake"], users=users, policies=[])
     assert not can_write(store.server)
     assert can_write(store.server, "own/a")
 

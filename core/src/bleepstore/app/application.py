@@ -248,14 +248,14 @@ class App:
             warnings = self._check_settings(storage, objects)
         with mistakes.recording():
             is_complete = is_complete and not mistakes.lines
-            changes = asyncio.run(self._preview(metadata, storage, objects, is_complete=is_complete))
+            preview = asyncio.run(self._preview(metadata, storage, objects, is_complete=is_complete))
         if mistakes.lines:
             raise ConfigError(*mistakes.lines)
-        return Checked(warnings, changes)
+        return Checked([*warnings, *preview.warnings], preview.changes)
 
     async def _preview(
         self, unopened: MetadataEngine, storage: StorageBackend, objects: ObjectStore, *, is_complete: bool
-    ) -> Sequence[str] | None:
+    ) -> Checked:
         """Check the entries, and list their changes if the store is readable. Raises ConfigError."""
         database = database_of_configuration(self._settings)
         if database is not None and os.path.isfile(database):  # noqa: ASYNC240, PTH113
@@ -270,11 +270,13 @@ class App:
                         self._with_expected_dialect(services), has_store=is_complete
                     )
                     if not is_complete:
-                        return None
-                    return await (await Provisioning.of(services, documents)).preview()
+                        return Checked((), None)
+                    entries = await Provisioning.of(services, documents)
+                    changes = await entries.preview()
+                    return Checked(entries.warnings(), changes)
         services = self._services_for(unopened, storage, objects, record=False)
         await check_documents(self._with_expected_dialect(services), has_store=False)
-        return None
+        return Checked((), None)
 
     def _with_expected_dialect(self, services: Services) -> Services:
         """The services with the dialect of the settings, which a cluster records only after its start."""

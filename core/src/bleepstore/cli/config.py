@@ -76,16 +76,17 @@ def _check(options: Namespace) -> None:
 
     database = database_path(loaded.settings)
     warnings += checked.warnings
+    changes = checked.changes and [loaded.without_values(change) for change in checked.changes]
     has_options = any(not isinstance(entry, str) for entry in loaded.settings.buckets)
-    if checked.changes is None and (has_options or loaded.settings.users):
+    if changes is None and (has_options or loaded.settings.users):
         notes.append(
             f"no store can be read at {database}, so changes are not shown; data_dir names the store"
         )
     name = loaded.path or "no file"
     has_failed = options.strict and warnings
     print_outcome(
-        {"file": loaded.path and str(loaded.path), "warnings": warnings, "changes": checked.changes},
-        *(f"change: {change}" for change in checked.changes or ()),
+        {"file": loaded.path and str(loaded.path), "warnings": warnings, "changes": changes},
+        *(f"change: {change}" for change in changes or ()),
         *(f"warning: {warning}" for warning in warnings),
         *(f"note: {note}" for note in notes),
         *([] if has_failed else [f"{name}: ok"]),

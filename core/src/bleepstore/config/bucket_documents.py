@@ -137,6 +137,8 @@ def _parsed(text: str, path: Path | None, place: Place) -> tuple[Any, Place]:
         value, lines = read_value(text, "the text") if path is None else read_yaml(path)
     except ConfigError as error:
         raise place.error(str(error)) from None
+    if value is None and path is not None:
+        raise place.error(f"{path}: is empty; remove the option if the bucket has no such rules")
     return value, place if path is None else place.with_lines(lines, path)
 
 
@@ -168,6 +170,7 @@ def _expiry_rule(value: Any, place: Place) -> dict[str, Any]:
     days, rest = divmod(rule.expire, DAY)
     if rest or not days:
         raise place.inside("expire").wrong("whole days, such as 7d", value["expire"])
+    _warn_of_wildcards({"prefix": rule.prefix}, place)
     return {"Status": "Enabled", "Filter": {"Prefix": rule.prefix}, "Expiration": {"Days": days}}
 
 
@@ -185,10 +188,17 @@ def _notification_rule(value: Any, place: Place) -> dict[str, Any]:
     queue: dict[str, Any] = {"QueueArn": rule.target, "Events": [EVENTS.get(e, e) for e in rule.events]}
     # S3 reads the values of a filter as URL-encoded.
     filters = {"prefix": rule.prefix, "suffix": rule.suffix}
+    _warn_of_wildcards(filters, place)
     filter_rules = [{"Name": name, "Value": quote(text)} for name, text in filters.items() if text]
     if filter_rules:
         queue["Filter"] = {"Key": {"FilterRules": filter_rules}}
     return queue
+
+
+def _warn_of_wildcards(filters: dict[str, str], place: Place) -> None:
+    for name, text in filters.items():
+        if "*" in text:
+            place.inside(name).warn("the * is not a wildcard, and matches only keys that contain it")
 
 
 _SHORT_FORMS: dict[str, tuple[str, Callable[[Any, Place], dict[str, Any]]]] = {

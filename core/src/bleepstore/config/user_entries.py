@@ -47,7 +47,7 @@ def read_setting(value: Any, place: Place) -> Any:
         return _users(value, place)
     if isinstance(value, str):
         value, place = _parsed(value, place)
-    if not isinstance(value, dict | None):
+    if value != [] and not isinstance(value, dict | None):
         raise place.error("expected a section with a name for each entry")
     read = _group if name == "groups" else _policy
     return place.read_entries(value or {}, read)
