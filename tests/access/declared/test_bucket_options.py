@@ -7,17 +7,19 @@ import pytest
 from tests.access.declared.declared_store import (
     APP,
     LAKE,
+    SECRET,
     can_write,
     is_public,
     lake,
     policy,
     statement,
 )
-from tests.support.accounts import SECOND
-from tests.support.query_calls import outcome
+from tests.support.accounts import FIRST, SECOND
+from tests.support.query_calls import add_access_key, outcome
 from tests.support.status_client import wait_for_problem
 
 DENY = statement("Deny", "private/*")
+APP_ARN = "arn:aws:iam:::user/app"
 RULE = {"ID": "old", "Status": "Enabled", "Filter": {"Prefix": "a/"}, "Expiration": {"Days": 3}}
 
 
@@ -100,6 +102,39 @@ def test_deny_applies_to_a_user_of_the_same_file_even_after_it_was_created_again
         store.command("user", "remove", "app")
 
 
+def test_deny_stays_with_a_declared_user_that_was_renamed(store):
+    buckets = lake(policy=policy(statement("Deny", "private/*", {"AWS": APP_ARN}, "s3:PutObject")))
+    store.start(users=[APP], buckets=buckets)
+    add_access_key(store.server.url, FIRST, UserName="app", AccessKeyId="own-key", SecretAccessKey=SECRET)
+    store.server.iam.update_user(UserName="app", NewUserName="renamed")
+
+    store.start(users=[APP], buckets=buckets)
+    assert can_write(store.server, access_key="own-key")
+    assert not can_write(store.server, "private/a", "own-key")
+    assert not can_write(store.server, "private/a")
+
+
+def test_policy_names_a_declared_user_that_has_a_path(store):
+    store.start()
+    store.server.iam.create_user(UserName="app", Path="/team/")
+    store.start(users=[APP], buckets=lake(policy=policy(statement("Deny", "p*", {"AWS": APP_ARN}, "s3:*"))))
+    assert can_write(store.server)
+    assert not can_write(store.server, "private/a")
+
+
+def test_elements_in_lower_case_count_in_the_dialect_of_minio(store):
+    minio = {"server": {"dialect": "minio"}}
+    statements = [
+        {name.lower(): value for name, value in one.items()} for one in (DENY, statement("Allow", "*"))
+    ]
+    store.start(buckets=lake(public="read", policy={"statement": statements}), **minio)
+    assert is_public(store.server)
+    assert not is_public(store.server, "private/a")
+
+    store.start(buckets=[], **minio)
+    assert store.statements() == [DENY]
+
+
 def test_versioning_stays_if_the_option_is_removed_and_false_suspends_it(store):
     store.start(buckets=lake(versioning=True, keep_deleted="3d"))
     store.start(buckets=["lake"])
@@ -144,6 +179,7 @@ def test_start_that_a_bucket_refuses_changes_nothing(store):
         ({"notifications": [{"target": "hok", "events": ["created"]}]}, {}, "did you mean hook"),
         ({"notifications": [{"target": "hook", "events": ["created"]}] * 2}, {}, "overlap"),
         ({"policy": policy(statement("Allow", "*", {"AWS": "nobody"}))}, {}, "Invalid principal"),
+        ({"policy": "${POLICY:-}"}, {}, "is empty"),
         ({"versioning": False, "keep_deleted": "1d"}, {}, "keep_deleted needs it"),
     ],
 )

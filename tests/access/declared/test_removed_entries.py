@@ -1,8 +1,14 @@
 """What an entry granted ends with the entry, and nothing else does."""
 
 import json
+import os
+import signal
+import sqlite3
+from contextlib import closing, suppress
 
+import httpx
 import pytest
+from bleepstore.terminal import CommandFailed
 
 from tests.access.declared.declared_store import (
     APP,
@@ -16,7 +22,8 @@ from tests.access.declared.declared_store import (
 from tests.support.query_calls import outcome
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
-from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
+from tests.support.status_client import call, problems, wait_for_problem, wait_until_resolved
+from tests.support.waiting import PATIENCE, wait_for
 
 DENY = statement("Deny", "private/*")
 EVERYTHING = {
@@ -140,6 +147,61 @@ def test_removed_user_is_disabled_and_works_again_when_it_returns(store):
     assert [one for one in problems(store.server) if "user" in one["kind"] + one["subject"]] == []
     store.start(buckets=["lake"], users=[APP])
     assert can_write(store.server)
+
+
+def test_damaged_user_does_not_keep_the_others_enabled(store):
+    store.start(buckets=["lake"], users=[{**APP, "access_key": "abe"}, APP])
+    assert store.server.stop() == 0
+    with closing(sqlite3.connect(store.server.data / "metadata.db")) as database, database:
+        database.execute("UPDATE iam SET seq = seq + 1 WHERE name = 'user/abe'")
+    store.start(buckets=["lake"], users=[])
+    assert not can_write(store.server)
+    assert wait_for_problem(store.server, "users-not-applied")
+
+
+def test_no_worker_answers_before_the_removal(store):
+    store.start(buckets=lake(public="read"))
+    assert is_public(store.server)
+    store.server.workers = 2
+    store.server.next_port = store.server.port
+    url = f"{store.server.url}/lake/a"
+    assert store.server.stop() == 0
+    store.server.prelude = """
+import asyncio
+from bleepstore.app.provisioning import bucket_changes
+commit = bucket_changes.BucketChange.commit
+async def slow_commit(self):
+    await asyncio.sleep(1)
+    await commit(self)
+bucket_changes.BucketChange.commit = slow_commit
+"""
+    store.declare(buckets=[])
+    store.server.launch()
+
+    def status():
+        with suppress(httpx.ConnectError):
+            return httpx.get(url, trust_env=False, timeout=PATIENCE).status_code
+
+    assert wait_for(status, "an answer") == 403
+
+
+def test_worker_that_replaces_another_does_not_apply_the_entries_again(store):
+    server = store.server
+    server.workers = 2
+    store.start(buckets=["gone"])
+    store.s3.delete_bucket(Bucket="gone")
+
+    def worker_that_is_done():
+        with suppress(OSError, CommandFailed):  # the call may reach the killed worker
+            tasks = call(server, "GET", "tasks")["tasks"]
+            return next(
+                (t["process"] for t in tasks if (t["name"], t["text"]) == ("provisioning", "done")), 0
+            )
+
+    writer = wait_for(worker_that_is_done, "the first writer")
+    os.kill(writer, signal.SIGKILL)
+    wait_for(lambda: worker_that_is_done() not in (None, 0, writer), "the next writer")
+    assert store.s3.list_buckets()["Buckets"] == []
 
 
 def test_user_that_was_renamed_is_disabled_with_its_entry(store):

@@ -173,13 +173,11 @@ class App:
             entries = await Provisioning.of(services, documents)
             warnings = self._check_settings(services.storage, services.objects)
             if services.metadata.is_writer:
-                await entries.check_store()
                 await warn_of_keys(services, key_file=entries.users is None)  # or else after they are applied
             for warning in warnings if services.metadata.is_writer else ():
                 log.warning("%s", warning)
             add_folder_advice(services)
-            if services.metadata.is_writer and not services.metadata.replicated:
-                await entries.attempt()  # a node must start even if the others do not answer
+            await entries.start()
             if services.metadata.is_writer and self._settings.storage.backend in CLOUDS:
                 from bleepstore.app.cloud_start import finish_start
 

@@ -78,7 +78,8 @@ def _check(options: Namespace) -> None:
     warnings += checked.warnings
     changes = checked.changes and [loaded.without_values(change) for change in checked.changes]
     has_options = any(not isinstance(entry, str) for entry in loaded.settings.buckets)
-    if changes is None and (has_options or loaded.settings.users):
+    has_store = database is not None and os.path.lexists(database)
+    if changes is None and (has_store or has_options or loaded.settings.users):
         notes.append(
             f"no store can be read at {database}, so changes are not shown; data_dir names the store"
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, get_args
 
-from bleepstore.config.parsing.setting_values import Place, convert, is_unset, read_list, read_section
+from bleepstore.config.parsing.setting_values import Place, convert, read_list, read_section
 from bleepstore.settings import BucketDocument, BucketSettings
 
 
@@ -37,8 +37,10 @@ def bucket(value: Any, place: Place) -> str | BucketSettings:
 def _option(value: Any, kind: Any, place: Place) -> Any:
     if BucketDocument not in get_args(kind):
         return convert(value, kind, place)
-    if is_unset(value, place):
+    if value is None:
         return None
+    if value == "":  # a forgotten variable would lift the Denies of a policy
+        raise place.error("is empty; set it, or remove the option")
     from bleepstore.config.bucket_documents import read_document  # most servers have none
 
     return read_document(value, place)

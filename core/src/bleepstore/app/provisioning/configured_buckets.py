@@ -16,7 +16,7 @@ from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataDamaged
+from bleepstore.metadata import MetadataBusy, MetadataDamaged
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import BucketSettings, ConfigError, Settings, default_of, settable
@@ -27,6 +27,10 @@ APPLIED = "configuration"
 """Name of the bucket's document with the applied settings, as JSON."""
 
 log = logging.getLogger("bleepstore")
+
+
+class BucketMustWait(MetadataBusy):
+    """The entry of one bucket cannot be applied now, but the others can."""
 
 
 def configured_buckets(settings: Settings) -> Sequence[BucketSettings]:

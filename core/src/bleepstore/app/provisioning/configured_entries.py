@@ -11,11 +11,13 @@ import asyncio
 import logging
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from bleepstore.app.provisioning.account_quotas import apply_quotas
 from bleepstore.app.provisioning.configured_buckets import (
     APPLIED,
+    BucketMustWait,
     configured_buckets,
     create_bucket,
     warn_of_owners,
@@ -26,6 +28,7 @@ from bleepstore.app.provisioning.interrupted_imports import resume_versioning
 from bleepstore.app.provisioning.unbound_policies import bind_stored_policies
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
 from bleepstore.exchange import Services
+from bleepstore.interprocess.shared_memory import Area, SharedMemory, server_file
 from bleepstore.metadata import (
     BucketRecord,
     MetadataBusy,
@@ -50,6 +53,10 @@ RACE_ATTEMPTS = 10
 RACE_DELAY = 0.05
 """Seconds between these attempts."""
 _OTHER_OWNER = "the bucket belongs to another account"
+POLL_INTERVAL = 0.01
+"""Seconds between two checks of a worker that waits for the first attempt."""
+_CHECKED = "checked"
+_APPLIED = "applied"
 
 log = logging.getLogger("bleepstore")
 
@@ -96,6 +103,7 @@ class Provisioning:
         self._pending: list[str] | None = None
         """The names of the buckets that are left; ``None`` before they were listed."""
         self._has_quotas = False
+        self._is_applied = False
         self._undeclared: set[str] = set()
         self._of_other_owners: set[str] = set()
         self._fault = ""
@@ -106,7 +114,29 @@ class Provisioning:
         """``documents``: the result of :func:`check_documents`. Raises ConfigError for invalid users."""
         return cls(services, await user_provisioning(services), documents)
 
-    async def check_store(self) -> list[str]:
+    async def start(self) -> None:
+        """Check the store, and apply the entries, before any worker answers a request. Raises ConfigError."""
+        metadata = self._services.metadata
+        has_workers = server_file() is not None
+        while has_workers and not (metadata.is_writer or self._progress.read("")):  # noqa: ASYNC110
+            await asyncio.sleep(POLL_INTERVAL)  # another process does it, and sends no notification
+        if not metadata.is_writer or self._progress.read(""):
+            return
+        await self._check_store()
+        # A node must start even if the others do not answer.
+        self._is_applied = not metadata.replicated and await self.attempt()
+        self._record_progress()
+
+    @cached_property
+    def _progress(self) -> Area:
+        """How far the server is. A worker that replaces another must not undo what was changed since."""
+        return SharedMemory.of(self._services).area("provisioning")
+
+    def _record_progress(self) -> None:
+        with self._progress.locked():
+            self._progress.write(_APPLIED if self._is_applied else _CHECKED)
+
+    async def _check_store(self) -> list[str]:
         """Refuse a start that lacks a source, or that a bucket cannot take. Raises ConfigError.
 
         It writes nothing, and returns a line for each change of a bucket.
@@ -133,23 +163,27 @@ class Provisioning:
 
     async def preview(self) -> list[str]:
         """A line for each change that a start would make. Raises ConfigError if it would be refused."""
-        of_buckets = await self.check_store()
+        of_buckets = await self._check_store()
         return [*([] if self.users is None else await self.users.preview()), *of_buckets]
 
     def warnings(self) -> list[str]:
-        """The entries that :meth:`check_store` has found to be without effect."""
+        """The entries that :meth:`preview` has found to be without effect."""
         names = (self._entries[name].name for name in sorted(self._of_other_owners))
         return [f"buckets: {name}: its options are not applied: {_OTHER_OWNER}" for name in names]
 
     async def run(self, services: Services) -> None:
         """The background task. It ends when all entries are applied."""
-        while True:
+        if not self._is_applied and self._progress.read("") == _APPLIED:
+            with suppress(ConfigError):
+                await self._check_store()  # it finds the problems that the earlier worker has reported
+            return
+        while not self._is_applied:
             try:
-                if await self.attempt():
-                    return
+                self._is_applied = await self.attempt()
             except ConfigError as error:
-                self._fail(str(error).replace("\n", "; "))
-            await asyncio.sleep(RETRY_INTERVAL)
+                self._fail("; ".join(error.lines))
+            self._record_progress()
+            await asyncio.sleep(0 if self._is_applied else RETRY_INTERVAL)
 
     async def attempt(self) -> bool:
         """Apply what is not applied yet. Returns whether nothing is left. Raises ConfigError."""
@@ -216,13 +250,16 @@ class Provisioning:
         return [*names, *self._entries]
 
     async def _attempt_buckets(self, pending: list[str]) -> None:
-        # A bucket that refuses its entry must not keep the others from losing what was revoked.
-        errors = []
+        # One bucket must not keep the others from losing what was revoked.
+        errors: list[str] = []
+        obstacle: MetadataBusy | MetadataUnavailable | None = None
         for name in list(pending):
             try:
                 await self._apply(name)
             except ConfigError as error:
-                errors.append(str(error))
+                errors += error.lines
+            except (MetadataDamaged, BucketMustWait) as error:
+                obstacle = error
             else:
                 pending.remove(name)
         if not self._has_quotas:
@@ -230,6 +267,8 @@ class Provisioning:
             self._has_quotas = True
         if errors:
             raise ConfigError(*errors)
+        if obstacle is not None:
+            raise obstacle
 
     async def _apply(self, name: str) -> None:
         services = self._services
@@ -241,7 +280,7 @@ class Provisioning:
                 if await self._commit(name):
                     return
                 await asyncio.sleep(RACE_DELAY)
-            raise MetadataBusy(f"bucket {name} was changed concurrently")
+            raise BucketMustWait(f"bucket {name} was changed concurrently")
         except MetadataDamaged:
             if services.metadata.replicated:
                 raise  # the node has started, and tries again
@@ -257,7 +296,6 @@ class Provisioning:
         if change.errors:
             raise ConfigError("\n".join(change.errors))
         if change.undeclared:
-            self._undeclared.add(name)
             log.warning("%s", change.undeclared.problem().text)
         try:
             await change.commit()
@@ -289,4 +327,6 @@ class Provisioning:
         documents = {} if entry is None else self._documents.get(name, {})
         change = BucketChange(self._services, bucket, entry, documents)
         await change.plan()
+        if change.undeclared:
+            self._undeclared.add(name)
         return change

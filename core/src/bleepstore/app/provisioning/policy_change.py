@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
 from bleepstore.app.provisioning import policy_statements as statements
+from bleepstore.app.provisioning.configured_buckets import BucketMustWait
 from bleepstore.app.provisioning.policy_statements import Statement
 from bleepstore.auth.policies.bucket_policy import compile_policy
 from bleepstore.auth.policies.policy_language import Policy
-from bleepstore.auth.policies.policy_users import Binding, binding_of, find_users
-from bleepstore.auth.users.iam_records import UserRecord
+from bleepstore.auth.policies.policy_users import Binding, binding_of
+from bleepstore.auth.users.iam_records import UserRecord, all_of
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataBusy
+from bleepstore.metadata import BucketRecord
 from bleepstore.s3.bucket.policy import check_in_store, prepare_store
 
 
@@ -89,19 +91,39 @@ class PolicyChange:
         """
         services = self._services
         number = services.accounts.first.number
-        configured = {
-            UserRecord(name=user.user_name, id="", created=0).arn(number) for user in services.settings.users
-        }
+        names = (user.user_name for user in services.settings.users)
+        configured = {UserRecord(name=name, id="", created=0).arn(number): name for name in names}
         users = dict(self._stored_binding.users)
-        if body := statements.write_policy(self._root, declared):
-            named = _compiled(services, self._bucket, body).user_arns
-            users |= await find_users(services, configured.intersection(named))
         if body := statements.write_policy(self._root, self._added):
             policy = _compiled(services, self._bucket, body)
             # A preview runs before the configured users are created.
-            users |= await check_in_store(services, self._bucket, policy, future_users=configured)
-            self._future_users = configured.intersection(policy.user_arns) - users.keys()
+            users |= await check_in_store(services, self._bucket, policy, future_users=configured.keys())
+
+        body = statements.write_policy(self._root, declared)
+        named = _compiled(services, self._bucket, body).user_arns if body else ()
+        for arn in sorted(configured.keys() & named):
+            # By name, because a user that existed before its entry can have a path in its ARN.
+            document = await services.metadata.iam_document(UserRecord.document(configured[arn]))
+            if document is None:
+                self._future_users.add(arn)
+            else:
+                users[arn] = UserRecord.load(document.body).id
+            earlier = self._stored_binding.users.get(arn)
+            if earlier is not None and (document is None or earlier != users[arn]):
+                users |= await self._keep_denies(arn, earlier)
         self._binding = replace(self._stored_binding, users=users)
+
+    async def _keep_denies(self, arn: str, user_id: str) -> dict[str, str]:
+        """Copy the Denies of an ARN for the user who had it before a rename. Returns that user's binding."""
+        async for user in all_of(UserRecord, self._services.metadata, naming=user_id):
+            if user.id == user_id:
+                current = user.arn(self._services.accounts.first.number)
+                denies = [one for one in self._after if not statements.is_allow(one)]
+                of_user = [one for one in denies if json.dumps(arn) in json.dumps(one.get("Principal"))]
+                copies = [{**one, "Principal": {"AWS": current}} for one in of_user]
+                self._after = self._after + statements.without(copies, self._after)
+                return {current: user_id} if copies else {}
+        return {}
 
     @property
     def is_needed(self) -> bool:
@@ -115,7 +137,7 @@ class PolicyChange:
         """Store the policy with ``put``, which takes the stored and the new document."""
         services = self._services
         if self._future_users:  # a Deny would never apply to them
-            raise MetadataBusy(
+            raise BucketMustWait(
                 f"the policy of bucket {self._bucket.name} waits for {min(self._future_users)}"
             )
         body = statements.write_policy(self._root, self._after)

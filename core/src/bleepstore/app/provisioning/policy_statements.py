@@ -11,6 +11,13 @@ from bleepstore.auth.policy_terms import ARN
 
 Statement: TypeAlias = dict[str, Any]
 VERSION = "2012-10-17"
+_ELEMENTS = {
+    name.lower(): name
+    for name in (
+        *("Version", "Id", "Statement", "Sid", "Effect", "Condition"),
+        *("Principal", "NotPrincipal", "Action", "NotAction", "Resource", "NotResource"),
+    )
+}
 
 
 def public_statement(bucket: str) -> Statement:
@@ -28,9 +35,14 @@ def read_policy(document: bytes | str | None) -> tuple[dict[str, Any], list[Stat
     """The other elements of a policy, and its statements."""
     if document is None:
         return {"Version": VERSION}, []
-    root = json.loads(with_original_sids(document) if isinstance(document, bytes) else document)
+    root = _respelled(json.loads(with_original_sids(document) if isinstance(document, bytes) else document))
     statements = root.pop("Statement", None) or []
-    return root, statements if isinstance(statements, list) else [statements]
+    return root, [_respelled(one) for one in (statements if isinstance(statements, list) else [statements])]
+
+
+def _respelled(elements: Mapping[str, Any]) -> dict[str, Any]:
+    """The elements with their usual names. MinIO's dialect ignores their case, and empty elements."""
+    return {_ELEMENTS.get(name.lower(), name): value for name, value in elements.items() if value}
 
 
 def write_policy(root: Mapping[str, Any], statements: list[Statement]) -> bytes | None:
@@ -51,7 +63,7 @@ def without(statements: Iterable[Statement], others: Iterable[Statement]) -> lis
 
 def without_grant(statement: Statement, given: Statement) -> Statement | None:
     """What is left of a statement if it is an edited form of the Allow ``given``, without that grant."""
-    if not is_allow(statement) or (statement.get("Sid") or "") != (given.get("Sid") or ""):
+    if not is_allow(statement) or statement.get("Sid") != given.get("Sid"):
         return statement
     now, before = _normalized(statement), _normalized(given)
     edited = {key for key in now.keys() | before.keys() if now.get(key) != before.get(key)}
@@ -70,7 +82,7 @@ def without_grant(statement: Statement, given: Statement) -> Statement | None:
 def _normalized(value: Any) -> Any:
     if isinstance(value, dict):
         # ``"*"`` and ``{"AWS": "*"}`` are the same principal.
-        members = {key: _normalized(item) for key, item in value.items() if (key, item) != ("Sid", "")}
+        members = {key: _normalized(item) for key, item in value.items()}
         return {"*"} if members == {"AWS": {"*"}} else members
     return {str(item) for item in (value if isinstance(value, list) else [value])}
 

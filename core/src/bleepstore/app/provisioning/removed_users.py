@@ -5,17 +5,14 @@ from __future__ import annotations
 import json
 from collections.abc import AsyncIterator
 
-from bleepstore.access import PolicyText
-from bleepstore.auth.users.attached_policies import only_denies
+from bleepstore.app.provisioning.policy_statements import is_allow, read_policy
 from bleepstore.auth.users.iam_records import Entity, GroupRecord, Named, PolicyRecord, UserRecord, all_of
 from bleepstore.auth.users.stored_users import APPLIED
 from bleepstore.metadata import MetadataEngine
 
 KINDS: dict[str, type[Named]] = {"user": UserRecord, "group": GroupRecord, "policy": PolicyRecord}
 SETTINGS = {"user": "users", "group": "groups", "policy": "policies"}
-_NO_EFFECT = json.dumps(
-    {"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "NotAction": "*", "Resource": "*"}]}
-)
+_NO_EFFECT = {"Effect": "Deny", "NotAction": "*", "Resource": "*"}
 """A policy needs a statement. This one matches no request."""
 
 
@@ -45,11 +42,10 @@ def grants_something(record: Named) -> bool:
     if isinstance(record, Entity):
         return not record.disabled
     assert isinstance(record, PolicyRecord)
-    statements = json.loads(record.text)["Statement"]
-    listed = statements if isinstance(statements, list) else [statements]
-    return any(statement["Effect"] == "Allow" for statement in listed)
+    return any(map(is_allow, read_policy(record.text)[1]))
 
 
 def without_allows(policy: PolicyRecord) -> str:
-    denies = only_denies(PolicyText(policy.name, policy.text))
-    return _NO_EFFECT if denies is None else denies.document
+    root, statements = read_policy(policy.text)
+    denies = [statement for statement in statements if not is_allow(statement)]
+    return json.dumps({**root, "Statement": denies or [_NO_EFFECT]})

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
@@ -22,7 +23,14 @@ from bleepstore.config.parsing.file import dotted
 from bleepstore.config.parsing.mistakes import Reporter
 from bleepstore.config.user_checks import check_users
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataFull, MetadataUnavailable, Reason, Refused
+from bleepstore.metadata import (
+    MetadataBusy,
+    MetadataDamaged,
+    MetadataFull,
+    MetadataUnavailable,
+    Reason,
+    Refused,
+)
 from bleepstore.problems import Problem
 from bleepstore.settings import ConfigError, GroupSettings, IamUserSettings
 
@@ -34,6 +42,19 @@ RACE_DELAY = 0.05
 """Seconds between these attempts."""
 
 log = logging.getLogger("bleepstore")
+
+
+async def _each(names: list[str], apply: Callable[[str], Awaitable[None]]) -> MetadataDamaged | None:
+    """Apply entries, and take them off the list. A damaged row must not delay the others, and is returned."""
+    damage = None
+    for name in list(names):
+        try:
+            await apply(name)
+        except MetadataDamaged as error:
+            damage = error
+        else:
+            names.remove(name)
+    return damage
 
 
 class UserProvisioning:
@@ -60,14 +81,20 @@ class UserProvisioning:
         """The access keys of each entry that other users have, with the names of these users."""
         self._fault = ""
         """Why the last attempt failed."""
-        self._has_removed = False
+        self._removals: list[str] | None = None
+        """The removed entries that are left; ``None`` before they were listed."""
         self._has_reported = False
         self._undeclared: set[str] = set()
 
     async def undeclared(self) -> list[Undeclared]:
         """The entries that the configuration lacks, and that a start would not revoke. It writes nothing."""
-        entries = [await EntryChange(self._services).remove(name) for name in await self._removed()]
-        return [entry for entry in entries if entry is not None]
+        entries = []
+        for name in await self._removed():
+            with suppress(MetadataDamaged):  # applying it reports that
+                if entry := await EntryChange(self._services).remove(name):
+                    self._undeclared.add(name)
+                    entries.append(entry)
+        return entries
 
     async def preview(self) -> list[str]:
         """A line for each change that a start would make. It writes nothing."""
@@ -83,12 +110,11 @@ class UserProvisioning:
         """Apply the entries that are not applied yet. Returns whether none is left."""
         metadata = self._services.metadata
         try:
-            if not self._has_removed:
-                await self._apply_removals()
-                self._has_removed = True
-            while self._pending:
-                await self._apply(self._pending[0])
-                del self._pending[0]
+            if self._removals is None:
+                self._removals = await self._removed()
+            damage = await _each(self._removals, self._apply_removal)
+            if damage := await _each(self._pending, self._apply) or damage:
+                raise damage
             if not self._has_reported:
                 await self._report()
                 self._has_reported = True
@@ -185,12 +211,11 @@ class UserProvisioning:
     async def _removed(self) -> list[str]:
         return [name async for name in applied_entries(self._services.metadata) if name not in self._entries]
 
-    async def _apply_removals(self) -> None:
-        for name in await self._removed():
-            _, undeclared = await self._commit(partial(EntryChange.remove, name=name))
-            if undeclared is not None and name not in self._undeclared:
-                self._undeclared.add(name)
-                log.warning("%s", undeclared.problem().text)
+    async def _apply_removal(self, name: str) -> None:
+        _, undeclared = await self._commit(partial(EntryChange.remove, name=name))
+        if undeclared is not None:
+            self._undeclared.add(name)
+            log.warning("%s", undeclared.problem().text)
 
     async def _report_buckets(
         self, holder: str, entry: IamUserSettings | GroupSettings, configured: set[str]
