@@ -114,6 +114,19 @@ def test_deny_stays_with_a_declared_user_that_was_renamed(store):
     assert not can_write(store.server, "private/a")
 
 
+def test_arn_without_a_number_names_the_root_account_or_a_declared_user(store):
+    others = {
+        **statement("Deny", "*", action="s3:PutObject"),
+        "NotPrincipal": {"AWS": [APP_ARN, "arn:aws:iam:::root"]},
+    }
+    del others["Principal"]
+    buckets = lake(policy=policy(others))
+    assert "not in `users`" in store.check(status=2, buckets=buckets)
+    store.start(users=[APP, {**APP, "access_key": "web"}], buckets=buckets)
+    assert can_write(store.server)
+    assert not can_write(store.server, access_key="web")
+
+
 def test_policy_names_a_declared_user_that_has_a_path(store):
     store.start()
     store.server.iam.create_user(UserName="app", Path="/team/")

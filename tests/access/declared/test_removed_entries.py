@@ -75,6 +75,7 @@ def test_removed_bucket_keeps_what_the_api_has_added(store):
     [
         {"Resource": ["arn:aws:s3:::lake/pub/*", "arn:aws:s3:::lake/shared/*"]},
         {"Action": ["s3:GetObject", "s3:GetObjectTagging"]},
+        {"Principal": {"AWS": ["*"], "Service": "logging.s3.amazonaws.com"}},
         {"Condition": {"Bool": {"aws:SecureTransport": "false"}}},
     ],
 )
@@ -84,6 +85,7 @@ def test_grant_ends_with_its_entry_even_if_it_was_edited_with_the_api(store, edi
     store.put_policy(given | edit)
     (rule,) = store.s3.get_bucket_cors(**LAKE)["CORSRules"]
     rule["AllowedOrigins"].append("https://other.example")
+    rule["MaxAgeSeconds"] = 5
     store.s3.put_bucket_cors(**LAKE, CORSConfiguration={"CORSRules": [rule]})
     assert is_public(store.server, "pub/a")
 

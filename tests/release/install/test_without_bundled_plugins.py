@@ -214,7 +214,7 @@ def test_section_of_a_missing_plugin_is_refused(core_alone):
 
 def test_backup_restores(server, tmp_path):
     bleepstore(server.python, "backup", server.data, tmp_path / "backup")
-    restored = ServerProcess(tmp_path, python=server.python)
+    restored = ServerProcess(tmp_path, python=server.python, settings=server.settings)
     bleepstore(server.python, "restore", restored.data, tmp_path / "backup")
     try:
         assert restored.start().read("kept", "cat") == BODY

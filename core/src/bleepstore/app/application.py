@@ -373,7 +373,9 @@ class App:
             await self.stop()
             self._new_store.discard(self._configured, error)
             if isinstance(error, START_FAULTS):
-                raise StartFailed(str(error) or type(error).__name__) from error
+                # The reason of a worker reaches the supervisor as one line.
+                text = "; ".join(error.lines) if isinstance(error, ConfigError) else str(error)
+                raise StartFailed(text or type(error).__name__) from error
             raise
 
     async def _open_engines(

@@ -43,10 +43,11 @@ def settings_warnings(
     if applies_rules and lifecycle.day != DAY:
         yield f"lifecycle.day is {lifecycle.day}: lifecycle rules use days of this length"
 
+    bucket_policies = "".join(getattr(bucket, "policy", None) or "" for bucket in settings.buckets)
     for user in settings.users:
         groups = [settings.groups[name] for name in user.groups]
         has_permissions = user.rights or user.policy or any(group.rights or group.policy for group in groups)
-        if not has_permissions:
+        if not has_permissions and f':user/{user.user_name}"' not in bucket_policies:
             yield f"user {user.user_name}: the configuration grants it no permissions; set `rights`"
 
 

@@ -224,8 +224,8 @@ class BucketChange:
             self._steps.append(partial(change.commit, partial(self._put, POLICY)))
             for text in change.lines():
                 self._say(text)
-        if self._entry is None and change.is_public:
-            self._say("stays public, because of a statement that was put with the API")
+        for text in change.remaining_allows() if self._entry is None else ():
+            self._say(text)
 
     async def _plan_rules(self, option: str) -> None:
         if not self._has_changed(option):
@@ -234,8 +234,9 @@ class BucketChange:
         stored = await self._read(kind.document)
         body = self._documents.get(option)
         if body is None and option == "cors":
-            origins = {origin for origins in self._earlier(option) for origin in origins}
-            body = kind.edited(stored, partial(without_origins, origins=origins))
+            body = stored
+            for origins in filter(None, self._earlier(option)):
+                body = without_origins(body, origins)
         elif body is None:
             ids = {id for value in self._earlier(option) if value for id in value["ids"]}
             body = kind.edited(stored, lambda rule: None if rule.id in ids else rule)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence, Set
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import unquote_plus
 
@@ -56,12 +56,20 @@ def cors_rule(origins: Sequence[str]) -> shapes.CORSRule:
     )
 
 
-def without_origins(rule: shapes.CORSRule, origins: Set[str]) -> shapes.CORSRule | None:
-    """Remove origins from a :func:`cors_rule`, to which others may have been added with the API."""
-    if rule != cors_rule(rule.allowed_origins):
-        return rule
-    others = [origin for origin in rule.allowed_origins if origin not in origins]
-    return cors_rule(others) if others else None
+def without_origins(body: bytes | None, origins: Sequence[str]) -> bytes | None:
+    """The CORS rules without the :func:`cors_rule` of these origins, even if that was edited with the API."""
+    kind = RULE_KINDS["cors"]
+    given = cors_rule(origins)
+    if given in kind.rules(body):
+        return kind.edited(body, lambda rule: None if rule == given else rule)
+
+    def narrowed(rule: shapes.CORSRule) -> shapes.CORSRule | None:
+        if rule.id:
+            return rule  # the rule of an entry has none
+        others = tuple(origin for origin in rule.allowed_origins if origin not in origins)
+        return shapes.CORSRule(**{**vars(rule), "allowed_origins": others}) if others else None
+
+    return kind.edited(body, narrowed)
 
 
 def content_of(rule: Any) -> bytes:

@@ -102,6 +102,7 @@ class Provisioning:
         self._entries = {NamedBucket.parse(e.name).name: e for e in configured_buckets(services.settings)}
         self._pending: list[str] | None = None
         """The names of the buckets that are left; ``None`` before they were listed."""
+        self._earlier_removals: list[str] = []
         self._has_quotas = False
         self._is_applied = False
         self._undeclared: set[str] = set()
@@ -159,6 +160,7 @@ class Provisioning:
                     errors += [] if metadata.replicated else change.errors
         if errors := [*absent_sources(undeclared), *errors]:
             raise ConfigError(*errors)
+        self._earlier_removals = [entry.problem().text for entry in undeclared]
         return lines
 
     async def preview(self) -> list[str]:
@@ -167,9 +169,10 @@ class Provisioning:
         return [*([] if self.users is None else await self.users.preview()), *of_buckets]
 
     def warnings(self) -> list[str]:
-        """The entries that :meth:`preview` has found to be without effect."""
+        """The problems that :meth:`preview` has found, which a start would report."""
         names = (self._entries[name].name for name in sorted(self._of_other_owners))
-        return [f"buckets: {name}: its options are not applied: {_OTHER_OWNER}" for name in names]
+        not_applied = [f"buckets: {name}: its options are not applied: {_OTHER_OWNER}" for name in names]
+        return [*not_applied, *self._earlier_removals]
 
     async def run(self, services: Services) -> None:
         """The background task. It ends when all entries are applied."""

@@ -22,7 +22,7 @@ from bleepstore.xml.json_form import InvalidJson
 
 OPTIONS = ("lifecycle", "notifications", "policy")
 _ID_KEYS = {"lifecycle": "ID", "notifications": "Id"}
-_USER_ARN = re.compile(r'"arn:aws:iam::[^:"]*:user/([^"]+)"')
+_PRINCIPAL_ARN = re.compile(r'"arn:aws:iam::(?P<account>[^:"]*):(?P<resource>root|user/(?P<user>[^"]+))"')
 
 _Check = Callable[[dict[str, Any]], Awaitable[bytes | None]]
 
@@ -108,17 +108,20 @@ async def _check_policy(
 
 
 def _with_own_account(services: Services, policy: str) -> str:
-    """The policy with this store's account number in the ARNs of declared users.
+    """The policy with this store's account number in the ARNs of declared users, and in those without one.
 
-    The number differs between stores, so one file could not name a user on all of them.
+    The number differs between stores, so one file could not name a user on all of them. Raises S3Error.
     """
     declared = {user.user_name for user in services.settings.users}
     number = services.accounts.first.number
 
     def own_arn(arn: re.Match[str]) -> str:
-        return f'"arn:aws:iam::{number}:user/{arn[1]}"' if arn[1] in declared else arn[0]
+        is_own = arn["user"] in declared or (arn["user"] is None and not arn["account"])
+        if not (is_own or arn["account"]):
+            raise S3Error("MalformedPolicy", f"{arn[0]} names a user that is not in `users`")
+        return f'"arn:aws:iam::{number}:{arn["resource"]}"' if is_own else arn[0]
 
-    return _USER_ARN.sub(own_arn, policy)
+    return _PRINCIPAL_ARN.sub(own_arn, policy)
 
 
 async def _invalid_rules(check: _Check, document: dict[str, Any]) -> dict[tuple[str, ...], str]:

@@ -40,6 +40,7 @@ class PolicyChange:
         self._stored = stored
         self._root, self._before = statements.read_policy(stored)
         self._after = self._before
+        self._was_edited = False
         self._added: list[Statement] = []
         self._future_users: set[str] = set()
         self._stored_binding = self._binding = Binding()
@@ -57,15 +58,20 @@ class PolicyChange:
         missing = statements.without(removed, self._after)
         self._after = statements.without(self._after, removed)
         for given in filter(statements.is_allow, missing):
+            self._was_edited = True
             left = (
                 statements.without_grant(one, given) if statements.without([one], kept) else one
                 for one in self._after
             )
             self._after = [one for one in left if one is not None]
 
-    @property
-    def is_public(self) -> bool:
-        return is_public(self._services, self._bucket, statements.write_policy(self._root, self._after))
+    def remaining_allows(self) -> list[str]:
+        """Lines for the Allows that stay after a removal, if they may continue what the entry granted."""
+        body = statements.write_policy(self._root, self._after)
+        if not (self._was_edited or is_public(self._services, self._bucket, body)):
+            return []
+        allows = filter(statements.is_allow, self._after)
+        return [f"keeps {statements.describe(one)}, which was put with the API" for one in allows]
 
     def add(self, added: list[Statement]) -> None:
         self._after = self._after + statements.without(added, self._after)

@@ -11,6 +11,7 @@ from bleepstore.auth.policy_terms import ARN
 
 Statement: TypeAlias = dict[str, Any]
 VERSION = "2012-10-17"
+_LISTS = ("Resource", "Principal", "Action")
 _ELEMENTS = {
     name.lower(): name
     for name in (
@@ -65,18 +66,21 @@ def without_grant(statement: Statement, given: Statement) -> Statement | None:
     """What is left of a statement if it is an edited form of the Allow ``given``, without that grant."""
     if not is_allow(statement) or statement.get("Sid") != given.get("Sid"):
         return statement
-    now, before = _normalized(statement), _normalized(given)
-    edited = {key for key in now.keys() | before.keys() if now.get(key) != before.get(key)}
-    lists = edited & {"Action", "Resource"} & now.keys() & before.keys()
-    extended = [key for key in lists if now[key] - before[key]]
-    is_same_otherwise = edited - lists <= {"Condition"} and all(now[key] & before[key] for key in lists)
-    if not is_same_otherwise:
-        return None if given.get("Sid") else statement
-    if not extended:
-        return None
-    # If both lists were extended, the new resources stay: nothing that the entry granted may be left.
-    key = max(extended)
-    return {**statement, key: sorted(now[key] - before[key])}
+    if not all(_items(statement, key) & _items(given, key) for key in _LISTS if key in given):
+        return None if "Sid" in given else statement
+    # Only one list is reduced. Then nothing is left that the entry has granted.
+    for key in _LISTS:
+        if key in given and (added := sorted(_items(statement, key) - _items(given, key))):
+            names = {kind: [name for of, name in added if of == kind] for kind, _ in added}
+            return {**statement, key: names.get("") or names}
+    return None
+
+
+def _items(statement: Statement, key: str) -> set[tuple[str, str]]:
+    """The values of an element. Each comes after its kind, such as ``AWS``, which only principals have."""
+    value = statement.get(key, [])
+    kinds = value if isinstance(value, dict) else {"AWS" if key == "Principal" else "": value}
+    return {(kind, name) for kind, names in kinds.items() for name in _normalized(names)}
 
 
 def _normalized(value: Any) -> Any:
@@ -89,11 +93,11 @@ def _normalized(value: Any) -> Any:
 
 def statement_changes(before: list[Statement], after: list[Statement]) -> list[str]:
     """A line for each statement that is removed or added."""
-    lost = [f"loses {_described(statement)}" for statement in without(before, after)]
-    return lost + [f"gets {_described(statement)}" for statement in without(after, before)]
+    lost = [f"loses {describe(statement)}" for statement in without(before, after)]
+    return lost + [f"gets {describe(statement)}" for statement in without(after, before)]
 
 
-def _described(statement: Statement) -> str:
+def describe(statement: Statement) -> str:
     """For example ``the Allow statement (s3:GetObject on photos/* for everyone)``."""
 
     def listed(element: str) -> str:
