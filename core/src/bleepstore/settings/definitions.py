@@ -19,6 +19,7 @@ class ConfigError(CommandFailed):
 
     @property
     def lines(self) -> tuple[str, ...]:
+        """The messages, one for each mistake."""
         return self.args
 
     def __str__(self) -> str:
