@@ -81,7 +81,7 @@ BROKEN = [
     (
         "other-core",
         {"requires_api": "(9, 0)"},
-        ["version 9.0", "provides 2.9"],
+        ["version 9.0", "provides 2.10"],
     ),
     (
         "misspelt",
@@ -136,7 +136,7 @@ def test_command_warns_of_a_broken_plugin_and_continues(distribution, command, c
     (line,) = done.stderr.splitlines()
     assert line.startswith("bleepstore: plugin broken of shop-old: ")
     assert "version 9.0" in line
-    assert "provides 2.9" in line
+    assert "provides 2.10" in line
     assert "continuing without" in line
 
 

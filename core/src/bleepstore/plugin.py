@@ -29,7 +29,7 @@ from bleepstore.settings import Settings
 from bleepstore.storage import StorageBackend
 
 PROJECT = "bleepstore"
-API_VERSION = (2, 9)
+API_VERSION = (2, 10)
 """Version of the published modules. Set ``requires_api`` of a plugin to the version it was written for."""
 OLDEST_API_VERSION = (2, 5)
 """Oldest ``requires_api`` that is accepted. All versions up to :data:`API_VERSION` are treated alike."""

@@ -194,10 +194,10 @@ def test_plugin_with_import_error_is_refused(distribution, found, module, reason
 @pytest.mark.parametrize(
     ("requires_api", "facts"),
     [
-        ("(3, 0)", ["version 3.0", "provides 2.9"]),
-        ("(1, 0)", ["version 1.0", "upgrade the plugin", "requires_api = (2, 9)"]),
-        ("(2, 4)", ["version 2.4", "upgrade the plugin", "requires_api = (2, 9)"]),
-        ("(2, 10)", ["version 2.10", "provides 2.9"]),
+        ("(3, 0)", ["version 3.0", "provides 2.10"]),
+        ("(1, 0)", ["version 1.0", "upgrade the plugin", "requires_api = (2, 10)"]),
+        ("(2, 4)", ["version 2.4", "upgrade the plugin", "requires_api = (2, 10)"]),
+        ("(2, 11)", ["version 2.11", "provides 2.10"]),
         ("None", ["requires_api = (MAJOR, MINOR)"]),
         ("'1.0'", ["requires_api = (MAJOR, MINOR)"]),
     ],
