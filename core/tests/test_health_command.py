@@ -22,9 +22,14 @@ class Probed(BaseHTTPRequestHandler):
         pass
 
 
+class QuietServer(HTTPServer):
+    def handle_error(self, *_: object) -> None:
+        """A client that expects TLS resets its connection, and the tests count the lines on stderr."""
+
+
 @pytest.fixture
 def port() -> Iterator[int]:
-    with HTTPServer(("127.0.0.1", 0), Probed) as server:
+    with QuietServer(("127.0.0.1", 0), Probed) as server:
         thread = threading.Thread(target=server.serve_forever, args=(0.01,))
         thread.start()
         yield server.server_port
