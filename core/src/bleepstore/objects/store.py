@@ -46,11 +46,14 @@ from bleepstore.metadata import (
     Deleted,
     Encryption,
     Garbage,
+    Listing,
+    ObjectEntry,
     ObjectProperties,
     ObjectRecord,
     PartRecord,
     Segment,
     UploadRecord,
+    VersionEntry,
 )
 from bleepstore.metadata.commands import CommitObject, CommitPart
 from bleepstore.metadata.version_ids import VERSIONING
@@ -142,6 +145,8 @@ class ObjectStore(ABC):
     """Whether the backend is a :class:`~bleepstore.storage.watched.WatchedBackend`, such as a folder."""
     _refreshes = False
     """Whether requests compare their rows with the storage, as in a served folder or cloud bucket."""
+    _lists_cloud = False
+    """Whether listings come from the cloud, as in a served bucket. Its rows cover only some of the objects."""
     is_read_only = False
     """Whether all writes and deletes of objects raise :class:`~bleepstore.storage.ReadOnly`."""
 
@@ -179,6 +184,29 @@ class ObjectStore(ABC):
     async def delete_bucket(self, bucket: BucketRecord, command: DeleteBucket) -> None:
         """Delete an empty bucket, and its folder if it has one. Raises as :meth:`create_bucket`."""
         await self.metadata.apply(command)
+
+    # --- listings -------------------------------------------------------------------------------------
+
+    async def list_objects(
+        self, bucket: BucketRecord, *, prefix: str, delimiter: str, after: str, limit: int
+    ) -> Listing[ObjectEntry]:
+        """List a page of objects as clients see them. Raises StorageFault.
+
+        The arguments are those of :meth:`~bleepstore.metadata.MetadataEngine.list_objects`. Use this method
+        instead, because the metadata of a served cloud bucket lacks most objects. A truncated page can have
+        fewer than ``limit`` entries, but has at least one.
+        """
+        return await self.metadata.list_objects(
+            bucket.id, prefix=prefix, delimiter=delimiter, after=after, limit=limit
+        )
+
+    async def list_versions(
+        self, bucket: BucketRecord, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
+    ) -> Listing[VersionEntry]:
+        """List a page of versions, like :meth:`list_objects`. ``after`` is a key and a version id."""
+        return await self.metadata.list_versions(
+            bucket.id, prefix=prefix, delimiter=delimiter, after=after, limit=limit
+        )
 
     # --- writes ---------------------------------------------------------------------------------------
 

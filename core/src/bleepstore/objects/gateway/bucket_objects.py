@@ -69,6 +69,7 @@ class BucketGateway(Gateway):
 
 class BucketObjects(GatewayObjects):
     _refreshes = True
+    _lists_cloud = True
     gateway: BucketGateway
 
     def __init__(self, engines: Engines, cloud: CloudBucket, *, encrypted_at_rest: bool = False) -> None:

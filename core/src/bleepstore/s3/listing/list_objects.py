@@ -49,7 +49,7 @@ async def list_objects(x: Exchange) -> Reply:
     _refuse_parameter(x, "continuation-token", f"continuation-token {_ONLY_IN_V2}")
     marker = x.query.get("marker", "")
     write = name_writer(x.query)
-    page = await requested_page(x, x.services.metadata.list_objects, marker)
+    page = await requested_page(x, x.services.objects.list_objects, marker)
     has_next_marker = page.truncated and x.query.get("delimiter")
     return document(
         ListBucketResult(
@@ -72,7 +72,7 @@ async def list_objects_v2(x: Exchange) -> Reply:
     start_after = query.get("start-after")
     token = read_token(query)
     page = await requested_page(
-        x, x.services.metadata.list_objects, token if token is not None else start_after or ""
+        x, x.services.objects.list_objects, token if token is not None else start_after or ""
     )
     owners = query.get("fetch-owner", "").lower() == "true"
     return document(
@@ -114,13 +114,13 @@ def page_fields(x: Exchange, page: Listing[T], write: Write) -> dict[str, Any]:
 async def requested_page(
     x: Exchange, read: Callable[..., Awaitable[Listing[T]]], after: str | tuple[str, str]
 ) -> Listing[T]:
-    """The page for ``prefix``, ``delimiter`` and ``max-keys``. ``read``: a listing of the metadata engine."""
+    """The page for ``prefix``, ``delimiter`` and ``max-keys``. ``read``: a listing of the object store."""
     limit = page_size(x.query)
     if limit == 0:  # as on AWS, the page is empty and marked as the last
         return Listing(entries=(), truncated=False)
     prefix = x.query.get("prefix", "")
     delimiter = x.query.get("delimiter", "")
-    page = await read(x.loaded_bucket.id, prefix=prefix, delimiter=delimiter, after=after, limit=limit)
+    page = await read(x.loaded_bucket, prefix=prefix, delimiter=delimiter, after=after, limit=limit)
     if x.services.objects.is_watched:
         _note_page(x, page, after if isinstance(after, str) else after[0])
     return await at_its_turn(page)

@@ -48,7 +48,7 @@ async def list_object_versions(x: Exchange) -> Reply:
         raise invalid_argument(message, "version-id-marker", version_marker)
     if version_marker and not is_version_id(version_marker):
         raise invalid_argument("Invalid version id specified", "version-id-marker", version_marker)
-    page = await requested_page(x, x.services.metadata.list_versions, (key_marker, version_marker))
+    page = await requested_page(x, x.services.objects.list_versions, (key_marker, version_marker))
     last = page.entries[-1] if page.truncated else None
     return document(
         ListVersionsResult(
