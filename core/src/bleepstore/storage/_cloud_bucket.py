@@ -153,6 +153,10 @@ class CloudBucket(CloudBackend):
         self._check_marker_version(MARKER_VERSION, SERVED_VERSION)
         return {**self.marker, "store": store_id, "version": self._layout_version}
 
+    def generation_of(self, token: str) -> str:
+        """The part of a token that stays while the bytes are not written again."""
+        return token
+
     async def _restore_marker(self) -> None:
         if self.as_bucket is not None and self._own_marker is not None:
             await self._create_marker(self._own_marker)

@@ -57,6 +57,9 @@ class GcpBackend(GcpBucket):
         if self._bucket is None:
             self._bucket, self.session = connect(self.section)
 
+    def generation_of(self, token: str) -> str:
+        return token.partition(".")[0]
+
     def read_marker(self) -> bytes:
         content: bytes = self.item(names.STORE).download_as_bytes(**Attempts(self.section).arguments)
         return content
