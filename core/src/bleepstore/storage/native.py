@@ -77,6 +77,8 @@ class UpstreamObject(HashableValue):
     """User metadata with the names that the client sent."""
     encryption: UpstreamEncryption | None = None
     """The encryption that upstream reports. Listings may omit it."""
+    first_token: str | None = None
+    """The token that these bytes had when they were written, if a change of metadata changes the token."""
 
 
 def is_rewritten(blob: Blob, modified: int) -> bool:

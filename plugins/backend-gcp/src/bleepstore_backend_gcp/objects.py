@@ -32,7 +32,7 @@ PROPERTIES = {
 GRAIN = 256 * 1024
 """Bytes per call of the digest. All requests of an upload, except the last, must be a multiple of this."""
 FIELDS = (
-    "items(name,size,generation,metageneration,crc32c,md5Hash,timeCreated,updated,contentType,"
+    "items(name,size,generation,metageneration,crc32c,md5Hash,timeCreated,contentType,"
     "cacheControl,contentDisposition,contentEncoding,contentLanguage,metadata,kmsKeyName),nextPageToken"
 )
 """The fields that listings request."""
@@ -91,7 +91,8 @@ def describe(name: str, place: tuple[str, str] | None, item: Object) -> Upstream
     """Convert an object for the contract. Returns ``None`` if its name belongs to no key."""
     if place is None:
         return None
-    changed = item.updated or item.time_created
+    # `updated` also changes with the storage class, so sync tools would copy the object again.
+    created = item.time_created
     return UpstreamObject(
         name=name,
         bucket=place[0],
@@ -100,10 +101,11 @@ def describe(name: str, place: tuple[str, str] | None, item: Object) -> Upstream
         token=state_of(item),
         fingerprint=known_by(item) if item.crc32c else "",  # listings omit it for objects with a KMS key
         etag=base64.b64decode(item.md5_hash).hex() if item.md5_hash else None,
-        modified=int(changed.timestamp() * 1000) if changed is not None else 0,
+        modified=int(created.timestamp() * 1000) if created is not None else 0,
         headers=headers_of(item),
         metadata={field: value for field, value in (item.metadata or {}).items() if field != ADDED_DIRECTIVE},
         encryption=encryption_of(item),
+        first_token=token_of(item.generation, 1),
     )
 
 

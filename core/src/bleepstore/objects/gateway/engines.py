@@ -81,7 +81,8 @@ def blob_of(record: ObjectRecord) -> Blob:
 
 def etag_of_token(upstream: UpstreamObject) -> str:
     """An ETag for unread bytes. It looks like that of a multipart upload, so clients do not verify it."""
-    return f"{hashlib.md5(upstream.token.encode(), usedforsecurity=False).hexdigest()}-1"
+    token = upstream.first_token or upstream.token
+    return f"{hashlib.md5(token.encode(), usedforsecurity=False).hexdigest()}-1"
 
 
 def target_of(
