@@ -144,6 +144,14 @@ def cut_off(request: Request) -> None:
     request.cut()
 
 
+def cut_in_headers(request: Request) -> None:
+    """Send the headers without their end and without Content-Type, then close the connection."""
+    status, headers, _ = request.forward()
+    lines = [f"{name}: {value}\r\n" for name, value in headers.items() if name != "content-type"]
+    request.handler.wfile.write(f"HTTP/1.1 {status} OK\r\n{''.join(lines)}".encode())
+    request.handler.close_connection = True
+
+
 def stalled(request: Request) -> None:
     """Send half of the response body, then nothing."""
     _half(request)

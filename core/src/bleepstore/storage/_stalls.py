@@ -4,12 +4,16 @@ All three SDKs use urllib3. It sends a whole buffer under the connect timeout, a
 when the kernel has taken the last byte. On a slow link, that is long before the byte arrives. Here a
 timeout starts again whenever a byte is sent, acknowledged or received.
 
-A connection cannot see all progress, so it waits up to :data:`MAX_EXTENSION` longer in two cases:
+A connection cannot see all progress, so it waits up to :data:`MAX_EXTENSION` longer in three cases:
 
 - A proxy acknowledges bytes before it forwards them. The timeout is added again for each MiB that has left
   this machine. A call that has already stalled does not get this time, so that it soon fails.
 - Parallel transfers starve each other, and fill the queue of the router. The timeout starts again whenever
   a slow transfer of the same backend makes progress.
+- A service sends nothing while it collects a page of a listing, which is slow after many deletions. A retry
+  would begin that work again, so the first attempt gets the whole extension.
+
+These connections also fail if a reply ends within its headers, which http.client would take for complete.
 """
 
 from __future__ import annotations
@@ -17,6 +21,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import io
+import re
 import socket
 import struct
 import sys
@@ -32,6 +37,9 @@ SLOW_TRANSFER = 1.0
 POLL_INTERVAL = 0.25
 """Seconds between two checks for progress."""
 _MIB = 1 << 20
+_LISTING = re.compile(r"[?&](?:list-type=2|comp=list)(?:&|$)|/storage/v1/b/[^/]+/o\?")
+"""The URL of a listing of S3, Azure or Google."""
+_END_OF_HEADERS = re.compile(rb"\n\r?\n")
 
 
 class Link:
@@ -94,6 +102,7 @@ class _Connection:
 
     sock: Any
     timeout: Any
+    _is_listing = False
 
     def connect(self) -> None:
         timeout = self.timeout
@@ -106,11 +115,14 @@ class _Connection:
         # TLS through an https:// proxy is not a socket, and cannot repeat a send that has timed out.
         if isinstance(self.sock, socket.socket):
             self.sock = _Socket(self.sock, timeout)
+            self.sock.begin_request(is_listing=self._is_listing)
 
-    def putrequest(self, *args: Any, **options: Any) -> None:
+    def putrequest(self, method: str, url: str, *args: Any, **options: Any) -> None:
+        # Without TLS, the connection is opened after this call.
+        self._is_listing = method == "GET" and _LISTING.search(url) is not None
         if isinstance(self.sock, _Socket):
-            self.sock.begin_request()
-        super().putrequest(*args, **options)  # type: ignore[misc]
+            self.sock.begin_request(is_listing=self._is_listing)
+        super().putrequest(method, url, *args, **options)  # type: ignore[misc]
 
 
 class _Socket:
@@ -125,7 +137,8 @@ class _Socket:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._wrapped, name)
 
-    def begin_request(self) -> None:
+    def begin_request(self, *, is_listing: bool = False) -> None:
+        self._is_listing = is_listing
         self._sent = 0
         self._waited = 0.0
 
@@ -183,7 +196,8 @@ class _Socket:
             return float("inf")
         for_proxy = 0 if call.has_stalled else self._timeout * (self._sent - queued) / _MIB
         for_others = call.link.busy_at - progress_at
-        extension = min(max(for_proxy, for_others, 0), MAX_EXTENSION)
+        for_listing = MAX_EXTENSION if self._is_listing and not call.has_stalled else 0
+        extension = min(max(for_proxy, for_others, for_listing), MAX_EXTENSION)
         return progress_at + self._timeout + extension
 
     def _reset_on_close(self) -> None:
@@ -199,12 +213,22 @@ class _Reply(io.RawIOBase):
         self._source = source
         # http.client may close the socket before the body is read. An open file of the socket delays that.
         self._file = file
+        self._tail: bytes | None = b""
+        """The last bytes of the headers so far, or ``None`` after their end."""
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        return self._source.recv_into(buffer)
+        count = self._source.recv_into(buffer)
+        if self._tail is None:
+            return count
+        if self._tail and not count:
+            # The missing headers could name the type, the metadata or the encryption of an object.
+            raise ConnectionResetError("the reply ended within its headers")
+        received = self._tail + bytes(buffer[:count])
+        self._tail = None if _END_OF_HEADERS.search(received) else received[-2:]
+        return count
 
     def fileno(self) -> int:
         return self._file.fileno()
