@@ -72,10 +72,9 @@ def exchange(page: Listing[ObjectEntry], query: dict[str, str]) -> SimpleNamespa
     async def listed(*_: object, **__: object) -> Listing[ObjectEntry]:
         return page
 
-    metadata = SimpleNamespace(list_objects=listed)
     shared = {Registry: Registry(tuple)}
-    objects = SimpleNamespace(is_watched=False)
-    services = SimpleNamespace(accounts=ACCOUNTS, metadata=metadata, objects=objects, shared=shared)
+    objects = SimpleNamespace(is_watched=False, list_objects=listed)
+    services = SimpleNamespace(accounts=ACCOUNTS, objects=objects, shared=shared)
     bucket = SimpleNamespace(id=1)
     return SimpleNamespace(
         query=query, headers={}, bucket_name="bucket", loaded_bucket=bucket, services=services

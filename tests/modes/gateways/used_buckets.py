@@ -25,8 +25,8 @@ MARKER = ".bleepstore/store"
 SCHEMES = {"aws": "s3", "gcp": "gs", "azure": "az"}
 INTERVALS = """
 from bleepstore.objects.gateway import ownership
-from bleepstore_upkeep.rescanning import cloud_scanner, listing_guard
-ownership.MARKER_INTERVAL = cloud_scanner.LIST_INTERVAL = {}
+from bleepstore_upkeep.rescanning import row_pruner
+ownership.MARKER_INTERVAL = row_pruner.INTERVAL = {}
 """
 OFTEN = INTERVALS.format(0.1)
 ONCE = INTERVALS.format(3600)
@@ -121,10 +121,7 @@ def status_of(server: ServerProcess) -> dict:
 
 
 def scanned(server: ServerProcess) -> ServerProcess:
-    """Start a new store, and wait for its first scan."""
-    server.start()
-    wait_for(lambda: server.log_lines("has finished"), server.log_tail)
-    return server
+    return server.start()
 
 
 def keys_of(server: ServerProcess, bucket: str = BUCKET) -> set[str]:

@@ -1,6 +1,6 @@
 """Ties a store to the cloud bucket that it serves, and advises a new gateway that finds data.
 
-With another URL, the first scan would delete all rows with their ACLs and tags, and the objects there would
+With another URL, the server would delete all rows with their ACLs and tags, and the objects there would
 get the policy of the bucket. Local stores do not import this module.
 """
 
@@ -90,7 +90,8 @@ class BucketBinding:
             if await cloud.read_owner() == self._metadata.store_id:
                 return
         # Two buckets, such as those of staging and production, can have some objects in common.
-        if await matching_share(cloud, await sample_rows(self._metadata)) <= 1 / 2:
+        sample = await sample_rows(self._metadata)
+        if sample and await matching_share(cloud, sample) <= 1 / 2:
             raise ConfigError(
                 f"{self._directory}: this store serves {recorded.url} at {recorded.service}, and "
                 f"{configured.service} has too few of its objects: check the endpoint and the account, "

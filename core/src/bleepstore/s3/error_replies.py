@@ -38,6 +38,7 @@ from bleepstore.storage import (
     Unsupported,
     UploadConflict,
 )
+from bleepstore.storage.backend import Unordered
 
 FAULTS = (Refused, MetadataBusy, MetadataFull, MetadataUnavailable, StorageFault)
 """The exceptions that :func:`s3_error` converts."""
@@ -110,6 +111,8 @@ def s3_error(fault: Exception, x: Exchange) -> S3Error:
         return _noted(S3Error("UpstreamAccessDenied"), fault)
     if isinstance(fault, UploadConflict):
         return S3Error("ConditionalRequestConflict")
+    if isinstance(fault, Unordered):
+        return _noted(S3Error("NotImplemented", f"This bucket cannot be listed: {fault}."), fault)
     if isinstance(fault, KeyTooLong):
         return S3Error("KeyTooLongError", f"Your key is too long: {fault}")
     if isinstance(fault, EncryptionRefused):

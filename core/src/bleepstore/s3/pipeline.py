@@ -55,6 +55,7 @@ from bleepstore.s3.other_servers.key_spellings import read_plus_as_space, try_ke
 from bleepstore.s3.other_servers.minio_calls import drop_ignored_arguments
 from bleepstore.s3.router import OperationTable
 from bleepstore.s3.unimplemented import not_implemented
+from bleepstore.storage import Layout
 
 CONSISTENCY = "x-bleepstore-consistency"
 """If this header is ``strong``, a read of a cluster finds all writes that were acknowledged before it."""
@@ -103,6 +104,8 @@ class Pipeline:
             self._load = load_with_new_folder if services.objects.is_watched else load_with_checked_key
             self._authorize = authorize_before_refresh
             self._refresh = refresh
+        elif services.objects is not None and services.storage.capabilities.layout is Layout.NATIVE:
+            self._refresh = _refresh_in_gateway
 
         self._run: Callable[[Exchange, Operation], Awaitable[Reply]] = self._run_operation
         intercept = RehearsalHooks.of(services).intercept
@@ -355,6 +358,16 @@ async def _call_wrapper(wrapper: ExchangeWrapper, handler: Handler, x: Exchange)
 def _handler_of(row: Operation) -> Handler:
     assert row.handler is not None
     return partial(_answer_query, row.handler) if row.queries_object else row.handler
+
+
+async def _refresh_in_gateway(x: Exchange) -> bool:
+    """Update a row that another program has outdated. Returns whether it was. Raises StorageFault."""
+    if x.object is None or x.operation.loads is _LOAD_DATA:  # a read of the data notices a change itself
+        return False
+    if not await x.services.objects.is_stale(x.object):
+        return False
+    await x.services.objects.renew(x.loaded_bucket, x.object)
+    return True
 
 
 async def _answer_query(handler: Handler, x: Exchange) -> Reply:

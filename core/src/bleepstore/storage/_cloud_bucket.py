@@ -11,6 +11,7 @@ request could be authorized for ``public/../private/x``, and reach ``private/x``
 
 from __future__ import annotations
 
+import contextlib
 from abc import abstractmethod
 from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
@@ -56,8 +57,20 @@ Listed: TypeAlias = tuple[UpstreamObject | Unserved | str, int]
 """An entry of a listing, and its size. A string is a name without a key."""
 
 
+class Page(NamedTuple):
+    """One reply to a list request, in the order of the service."""
+
+    objects: Sequence[tuple[str, UpstreamObject | None]]
+    """Names, each with its object if that is served."""
+    folders: Sequence[str]
+    marker: str | None
+    """The position of the next page, if there is one."""
+
+
 class CloudBucket(CloudBackend):
     _max_name_length: int
+    sorts_utf16 = False
+    """Whether listings compare UTF-16 code units, and not UTF-8 bytes."""
 
     def __init__(self, place: str, section: Any, calls: Calls, rules: NameRules) -> None:
         super().__init__(place, section.prefix, calls)
@@ -77,6 +90,10 @@ class CloudBucket(CloudBackend):
     @abstractmethod
     def list_pages(self, begins: str, after: str) -> Iterator[Sequence[Listed]]:
         """List the names with this beginning."""
+
+    @abstractmethod
+    def list_page(self, begins: str, start: str, marker: str | None, size: int, *, by_folder: bool) -> Page:
+        """Send one list request. All names are full names. The page may include ``start`` itself."""
 
     # --- names ------------------------------------------------------------------------------------------
 
@@ -117,6 +134,22 @@ class CloudBucket(CloudBackend):
         except Unsupported as fault:
             return str(fault)
         return None
+
+    def may_have_keys(self, prefix: str) -> bool:
+        """Whether a served bucket can have keys with this prefix."""
+        return not (self._refusal(prefix) and self._refusal(f"{prefix}x"))
+
+    def accepted_start(self, key: str) -> str:
+        """The longest beginning of a key that the service accepts as the start of a listing."""
+        for end in range(min(len(key), self._max_name_length), 0, -1):
+            with contextlib.suppress(Unsupported):
+                self._rules.check_unescaped(self.prefix + key[:end])
+                return key[:end]
+        return ""
+
+    def order(self, name: str) -> bytes:
+        """The sort key of a name in the listings of the service."""
+        return name.encode("utf-16-be" if self.sorts_utf16 else "utf-8", "surrogatepass")
 
     def full(self, name: str) -> str:
         """The name in the cloud, with the prefix."""
@@ -166,6 +199,20 @@ class CloudBucket(CloudBackend):
     async def list_once(self) -> None:
         """Check that the bucket exists and can be listed. Raises StorageFault."""
         await self.calls.run(self.place, next, self.first_level(), None)
+
+    async def read_page(
+        self, prefix: str, start: str, marker: str | None, size: int, *, by_folder: bool
+    ) -> Page:
+        """Call :meth:`list_page` with the keys of a served bucket. Raises StorageFault."""
+        full_start = self.prefix + start if start and start.startswith(prefix) else ""
+        page = await self.calls.run(
+            self.place, self.list_page, self.prefix + prefix, full_start, marker, size, by_folder=by_folder
+        )
+        return Page(
+            objects=[(name.removeprefix(self.prefix), found) for name, found in page.objects],
+            folders=[name.removeprefix(self.prefix) for name in page.folders],
+            marker=page.marker,
+        )
 
     async def buckets(self) -> AsyncIterator[str]:
         if self.as_bucket is not None:

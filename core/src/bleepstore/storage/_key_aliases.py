@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 
 _AWS_ENDPOINT = re.compile(r"https://s3(?:-fips)?(?:\.dualstack)?(?:[.-][a-z0-9-]+)?\.amazonaws\.com/?")
+_ODD_SLASHES = re.compile(r"//|\\")
 
 DOT_SEGMENTS = "HTTP libraries resolve the segments . and .. to another name"
 ODD_SLASHES = "the service treats `a//b` and `a\\b` as `a/b`"
@@ -25,7 +26,13 @@ def has_dot_segments(key: str) -> bool:
 
 def has_odd_slashes(key: str) -> bool:
     """Whether only a test of the service shows if it keeps this key."""
-    return "//" in key or "\\" in key
+    return odd_beginning(key) is not None
+
+
+def odd_beginning(key: str) -> str | None:
+    """The key up to its first double slash or backslash, including them."""
+    match = _ODD_SLASHES.search(key)
+    return None if match is None else key[: match.end()]
 
 
 def alias_reason(key: str) -> str | None:

@@ -127,6 +127,16 @@ class Unsupported(StorageFault):
     """The backend cannot store this key, name or value, or cannot do this operation."""
 
 
+class Unordered(Unsupported):
+    """The service behind a served bucket does not list its keys in order."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "the service does not list its objects in order, so `sync --delete` would delete existing ones. "
+            "Copy them into a local store with `bleepstore import DIR URL`, which needs no order"
+        )
+
+
 class KeyTooLong(Unsupported):
     """The name upstream is too long. It consists of prefix, bucket and escaped key."""
 

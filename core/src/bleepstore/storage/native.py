@@ -79,6 +79,8 @@ class UpstreamObject(HashableValue):
     """The encryption that upstream reports. Listings may omit it."""
     first_token: str | None = None
     """The token that these bytes had when they were written, if a change of metadata changes the token."""
+    clock_ahead: int = 0
+    """The milliseconds that the correction has subtracted from ``modified``."""
 
 
 def is_rewritten(blob: Blob, modified: int) -> bool:

@@ -31,6 +31,7 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
+from bleepstore.storage._cloud_bucket import Page
 from bleepstore.storage.native import (
     NativePart,
     NativeStaged,
@@ -214,6 +215,19 @@ class AwsBackend(AwsBucket):
         for page in self.upstream.pages("", Delimiter="/"):
             yield [folder["Prefix"] for folder in page.get("CommonPrefixes", ())]
             yield [entry["Key"] for entry in page.get("Contents", ())]
+
+    def list_page(self, begins: str, start: str, marker: str | None, size: int, *, by_folder: bool) -> Page:
+        optional = {"StartAfter": start, "ContinuationToken": marker, "Delimiter": "/" if by_folder else ""}
+        arguments = {name: value for name, value in optional.items() if value}
+        reply = self.upstream.client.list_objects_v2(
+            Bucket=self.upstream.bucket, Prefix=begins, MaxKeys=size, **arguments
+        )
+        objects = []
+        for entry in reply.get("Contents", ()):
+            name = self.short(entry["Key"])
+            objects.append((entry["Key"], describe(name, self.key_of(name), entry, reply, digests=False)))
+        folders = [folder["Prefix"] for folder in reply.get("CommonPrefixes", ())]
+        return Page(objects, folders, reply["NextContinuationToken"] if reply["IsTruncated"] else None)
 
     def list_pages(self, begins: str, after: str) -> Iterator[list[tuple[UpstreamObject | str, int]]]:
         """List objects in the order of the service. AWS orders keys by their UTF-8 bytes."""

@@ -62,16 +62,23 @@ def opaque(answer: Mapping[str, Any]) -> bool:
 
 
 def written(modified: datetime, answer: Mapping[str, Any]) -> int:
-    """Last-Modified in milliseconds since 1970, corrected to the clock of this machine.
+    """Last-Modified in milliseconds since 1970, corrected to the clock of this machine."""
+    return _milliseconds(modified) - _clock_ahead(answer)
 
-    The Date of the response shows how far the clock of the service is ahead. S3 accepts up to 15 minutes.
-    """
+
+def _milliseconds(modified: datetime) -> int:
+    # Some services list fractions of a second, which HeadObject cannot show.
+    return int(modified.timestamp()) * 1000
+
+
+def _clock_ahead(answer: Mapping[str, Any]) -> int:
+    """The milliseconds by which the Date of a response is ahead. S3 accepts up to 15 minutes."""
     date = answer.get("ResponseMetadata", {}).get("HTTPHeaders", {}).get("date")
     try:
         ahead = parsedate_to_datetime(date).timestamp() - time.time() if date else 0
     except ValueError:
-        ahead = 0
-    return int((modified.timestamp() - (ahead if ahead > CLOCK_TOLERANCE else 0)) * 1000)
+        return 0
+    return int(ahead * 1000) if ahead > CLOCK_TOLERANCE else 0
 
 
 def describe(
@@ -92,6 +99,7 @@ def describe(
     # Listings do not show whether an object is encrypted.
     is_listed = "Size" in item
     is_digest = digests and not is_listed and not opaque(item) and _DIGEST.fullmatch(token) is not None
+    clock_ahead = _clock_ahead(answer)
     return UpstreamObject(
         name=name,
         bucket=place[0],
@@ -100,7 +108,8 @@ def describe(
         token=token,
         fingerprint=token if is_digest else "",
         etag=token if is_digest else None,
-        modified=written(item["LastModified"], answer),
+        modified=_milliseconds(item["LastModified"]) - clock_ahead,
+        clock_ahead=clock_ahead,
         headers=headers_in(item),
         metadata=names.metadata_in(item.get("Metadata", {})),
         encryption=encryption_in(item),

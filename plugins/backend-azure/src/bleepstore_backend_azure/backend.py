@@ -33,7 +33,7 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
-from bleepstore.storage._cloud_bucket import Listed, Unserved
+from bleepstore.storage._cloud_bucket import Listed, Page, Unserved
 from bleepstore.storage.native import (
     RESERVED,
     NativePart,
@@ -201,6 +201,23 @@ class AzureBackend(AzureContainer):
     def first_level(self) -> Iterator[Iterable[str]]:
         for page in self.container.walk_blobs(self.prefix or None, delimiter="/").by_page():
             yield [item.name for item in page]
+
+    def list_page(self, begins: str, start: str, marker: str | None, size: int, *, by_folder: bool) -> Page:
+        more: dict[str, Any] = {"start_from": start} if start else {}
+        read = self.container.walk_blobs if by_folder else self.container.list_blobs
+        listing = read(begins or None, include=["metadata", "copy"], results_per_page=size, **more)
+        replies: Any = listing.by_page(marker)
+        found = []
+        folders = []
+        for item in next(replies):
+            name = self.short(item.name)
+            if not isinstance(item, BlobProperties):
+                folders.append(item.name)
+            elif self.is_directory_stub(name, item.size, item.metadata):
+                found.append((item.name, None))
+            else:
+                found.append((item.name, objects.describe(name, self.key_of(name), item)))
+        return Page(found, folders, replies.continuation_token or None)
 
     def list_pages(self, begins: str, after: str) -> Iterator[Sequence[Listed]]:
         """List objects in the order of the service, which compares UTF-16 code units."""

@@ -29,6 +29,8 @@ DIRECTORY_STUB = "Azure has a folder with this name (hdi_isfolder)"
 class AzureContainer(CloudBucket):
     """One container. Blobs have the names that the metadata records, without the prefix."""
 
+    sorts_utf16 = True
+
     def __init__(self, section: AzureSettings) -> None:
         calls = Calls("azure", section.threads, faults)
         super().__init__(f"container {section.container}", section, calls, names)

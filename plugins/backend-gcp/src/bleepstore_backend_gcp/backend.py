@@ -25,6 +25,7 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
+from bleepstore.storage._cloud_bucket import Page
 from bleepstore.storage.native import (
     NativePart,
     NativeStaged,
@@ -167,6 +168,23 @@ class GcpBackend(GcpBucket):
         for page in listing.pages:
             yield [*sorted(listing.prefixes - listed), *(item.name for item in page)]
             listed |= listing.prefixes
+
+    def list_page(self, begins: str, start: str, marker: str | None, size: int, *, by_folder: bool) -> Page:
+        listing = self.bucket.list_blobs(
+            prefix=begins or None,
+            delimiter="/" if by_folder else None,
+            start_offset=start or None,
+            page_token=marker,
+            fields=f"{objects.FIELDS},prefixes",
+            page_size=size,
+            **Attempts(self.section).arguments,
+        )
+        reply = next(listing.pages)
+        found = []
+        for item in reply:
+            name = self.short(item.name)
+            found.append((item.name, objects.describe(name, self.key_of(name), item)))
+        return Page(found, reply.prefixes, listing.next_page_token or None)
 
     def list_pages(self, begins: str, after: str) -> Iterator[list[tuple[UpstreamObject | str, int]]]:
         """List objects in the order of the service, which compares UTF-8 bytes."""

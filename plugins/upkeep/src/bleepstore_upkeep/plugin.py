@@ -1,4 +1,4 @@
-"""The built-in plugin ``upkeep``: the scrub, and the scans of a served folder or cloud bucket."""
+"""The built-in plugin ``upkeep``: the scrub, the scans of a served folder, and the rescans of gateways."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ from bleepstore.settings import Settings, UpkeepSettings
 from bleepstore.storage import ENDINGS, Layout
 
 if TYPE_CHECKING:
-    from bleepstore_upkeep.rescanning.cloud_scanner import CloudScanner
     from bleepstore_upkeep.rescanning.restore_rescan import RestoreRescan
     from bleepstore_upkeep.rescanning.scanner import Scanner
 
@@ -27,6 +26,12 @@ class _Gateway(NamedTuple):
     rescan: RestoreRescan
 
 
+class _ServedBucket(NamedTuple):
+    """The key in ``Services.shared`` for the task of a served bucket."""
+
+    pruner: BackgroundTask
+
+
 class UpkeepPlugin:
     name = "upkeep"
     requires_api = API_VERSION
@@ -37,10 +42,10 @@ class UpkeepPlugin:
             from bleepstore_upkeep.rescanning.scanner import Scanner
 
             services.shared[Scans] = Scanner(services)
-        elif services.objects is not None and services.objects._refreshes:
-            from bleepstore_upkeep.rescanning.cloud_scanner import CloudScanner
+        elif services.objects is not None and services.objects._lists_cloud:
+            from bleepstore_upkeep.rescanning.row_pruner import prune_rows
 
-            services.shared[Scans] = CloudScanner(services)
+            services.shared[_ServedBucket] = _ServedBucket(BackgroundTask(name="prune", run=prune_rows))
         elif services.objects is not None and services.storage.capabilities.layout is Layout.NATIVE:
             from bleepstore_upkeep.rescanning.restore_rescan import RestoreRescan
 
@@ -62,6 +67,8 @@ class UpkeepPlugin:
             tasks.append(BackgroundTask(name="scan", run=scanner.run))
         if gateway := context.shared.get(_Gateway):
             tasks.append(BackgroundTask(name="rescan", run=gateway.rescan.run))
+        if served := context.shared.get(_ServedBucket):
+            tasks.append(served.pruner)
         return tasks
 
     @hookimpl
@@ -86,9 +93,9 @@ class UpkeepPlugin:
         )
 
 
-def _scanner(context: Context) -> Scanner | CloudScanner | None:
-    """The scanner, if the store serves a folder or bucket. Other stores import nothing for scans."""
-    return cast("Scanner | CloudScanner | None", Scans.of(context.shared))
+def _scanner(context: Context) -> Scanner | None:
+    """The scanner, if the store serves a folder. Other stores import nothing for scans."""
+    return cast("Scanner | None", Scans.of(context.shared))
 
 
 def _is_scrubbed(settings: Settings) -> bool:

@@ -11,6 +11,7 @@ The modules:
 
 - ``gateway``: the object store
 - ``bucket_objects``: the object store for an existing cloud bucket that is served in place
+- ``cloud_listing``, ``served_values``: its listings, and the ETags and dates in them
 - ``ownership``: checks the store marker before writes and claims
 - ``folder_objects``: the object store if the cloud is a folder
 - ``folder_renames``, ``rename_resolution``: renames in a folder, and the end of their intents

@@ -8,8 +8,10 @@ Other programs write there at any time, so a key without a row may still have an
 from __future__ import annotations
 
 from bleepstore.errors import S3Error
-from bleepstore.metadata import BucketRecord, Deleted, ObjectRecord, Reason, Refused
+from bleepstore.metadata import BucketRecord, Deleted, Listing, ObjectEntry, ObjectRecord, Reason, Refused, VersionEntry
 from bleepstore.metadata.commands import CreateBucket, DeleteBucket, DeleteObject
+from bleepstore.metadata.engine import only_version
+from bleepstore.objects.gateway.cloud_listing import is_real_prefix, list_cloud
 from bleepstore.objects.gateway.engines import Engines, attempts, blob_of
 from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.gateway.upstream_changes import adopt
@@ -24,16 +26,16 @@ from bleepstore.storage import (
     Unavailable,
     Unsupported,
 )
-from bleepstore.storage._cloud_bucket import READ_ONLY, CloudBucket, ReadOnlyBucket, is_private
+from bleepstore.storage._cloud_bucket import READ_ONLY, CloudBucket, ReadOnlyBucket, is_private, served_cloud
 
 
 class BucketGateway(Gateway):
     async def exists(self, bucket: BucketRecord, key: str) -> bool:
         """Whether the cloud has an object with exactly this key."""
         name = self.storage.name_of(bucket.name, key)
-        # A read-only gateway cannot test how the service treats such a key, and SeaweedFS even lists `a//b`
-        # if it is asked for that prefix. Only a scan, which names no key, shows whether it exists.
-        if isinstance(self.storage, ReadOnlyBucket) and self.storage.cloud.may_be_alias(key):
+        cloud = served_cloud(self.storage)
+        assert cloud is not None
+        if not await is_real_prefix(cloud, key):
             return False
         if await self.storage.stat(name) is None:
             return False
@@ -107,6 +109,22 @@ class BucketObjects(GatewayObjects):
             "`bleepstore import --claim DIR` and start again"
         )
 
+    # --- listings ---------------------------------------------------------------------------------------
+
+    async def list_objects(
+        self, bucket: BucketRecord, *, prefix: str, delimiter: str, after: str, limit: int
+    ) -> Listing[ObjectEntry]:
+        return await list_cloud(
+            self.metadata, self.cloud, bucket, prefix=prefix, delimiter=delimiter, after=after, limit=limit
+        )
+
+    async def list_versions(
+        self, bucket: BucketRecord, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
+    ) -> Listing[VersionEntry]:
+        page = await self.list_objects(bucket, prefix=prefix, delimiter=delimiter, after=after[0], limit=limit)
+        versions = [entry if isinstance(entry, str) else only_version(entry) for entry in page.entries]
+        return Listing(entries=versions, truncated=page.truncated)
+
     # --- objects ----------------------------------------------------------------------------------------
 
     def check_key(self, key: str) -> None:
@@ -134,7 +152,7 @@ class BucketObjects(GatewayObjects):
             await self.renew(bucket, row)
             return True
         if upstream.headers and not row.properties.attributes.headers:
-            # The scan was only allowed to list this object.
+            # When the row was made, the gateway was only allowed to list this object.
             return await adopt(self.gateway.engines, blob.name, bucket=bucket.id, key=key, seq=row.seq)
         return False
 

@@ -21,7 +21,8 @@ from bleepstore.metadata.arrivals import arrival_of, with_arrival
 from bleepstore.metadata.commands import AdoptObject, Content
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
 from bleepstore.objects.checksums import FULL_OBJECT
-from bleepstore.objects.gateway.engines import Engines, etag_of_token
+from bleepstore.objects.gateway.engines import Engines
+from bleepstore.objects.gateway.served_values import served_date, served_etag
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.objects.gateway.upstream_encryption import for_row, is_sse_c
 from bleepstore.storage import Blob, BlobMissing, TokenMismatch, Unavailable, Unsupported
@@ -92,7 +93,7 @@ async def adopt(
             if row_of_same_bytes is not None:
                 etag = row_of_same_bytes.etag
             elif is_served and not is_sse_c(upstream.encryption):
-                etag = upstream.etag or etag_of_token(upstream)  # a scan must not download the bucket
+                etag = served_etag(engines.storage, upstream)
             else:
                 etag = upstream.etag or await _digest(engines, upstream)
         except (BlobMissing, TokenMismatch):
@@ -123,7 +124,7 @@ async def adopt(
         elif not is_served:  # a served bucket is the cloud's own, so the cloud's date is the arrival
             attributes = with_arrival(attributes, engines.clock())
         content = Content(size=upstream.size, blob=name, token=upstream.token)
-        return await update_row(content, etag, upstream.modified, attributes)
+        return await update_row(content, etag, served_date(upstream) if is_served else upstream.modified, attributes)
     raise Unavailable(f"{name}: the object is changing in the cloud faster than it can be read")
 
 

@@ -87,7 +87,7 @@ async def get_object(x: Exchange) -> Reply:
 async def _is_stale(x: Exchange) -> bool:
     """Whether another program has changed the object of a GET since its record was written."""
     if x.method == "HEAD" or x.object is None:
-        return False  # a HEAD is always answered from the record
+        return False  # the pipeline has compared the record of a HEAD with the storage
     return await x.services.objects.is_stale(x.object)
 
 

@@ -1,4 +1,4 @@
-"""Keeps listings of a served folder or bucket complete, because ``sync --delete`` believes them.
+"""Keeps listings of a served folder complete, because ``sync --delete`` believes them.
 
 A listing waits some seconds for the rows that it needs, and then gets 503.
 """
@@ -45,7 +45,7 @@ class ListingGuard:
         """Wait until a bucket, or the list of buckets, can be listed. Raises S3Error, StorageFault."""
         if self._waits_for_round:
             await self._wait_for_round(only_buckets=bucket is None)
-        if bucket is None or not self._services.objects.is_watched:
+        if bucket is None:
             return
         scanned = self._state.scanned
         hidden = cast("FolderObjects", self._services.objects).hidden

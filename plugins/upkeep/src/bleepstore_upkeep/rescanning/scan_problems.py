@@ -46,26 +46,6 @@ def stalled(path: str) -> Problem:
     )
 
 
-def cloud_not_listed(fault: Exception) -> Problem:
-    return Problem(
-        kind="scan-stalled",
-        severity="warning",
-        text="The scan cannot list the cloud, so listings do not show changes made by other programs: "
-        f"{one_line(str(fault))}",
-        remedy="Check the connection, and that the cloud credentials can list objects.",
-    )
-
-
-def objects_unreadable(place: str, count: int, examples: list[str]) -> Problem:
-    return Problem(
-        kind="files-unreadable",
-        severity="warning",
-        text=f"The last scan could not read {counted(count, 'object')} in {place}, so listings can be "
-        f"incomplete: {'; '.join(examples)}.",
-        remedy="Check that the cloud credentials can read them. `bleepstore rescan --fix` lists them all.",
-    )
-
-
 def of_round(place: str, ended: Round, only_bucket: str | None) -> list[Problem]:
     problems = [
         Problem(

@@ -1,4 +1,4 @@
-"""What the scans of a served folder or cloud bucket have achieved, for all processes and for the next start.
+"""What the scans of a served folder have achieved, for all processes and for the next start.
 
 It is the file ``status/scan.json``, which a backup leaves out. So a restored store begins with a first scan.
 """
@@ -50,10 +50,9 @@ class Scanned:
 class ScanState:
     """The process that scans writes it, and all processes read it."""
 
-    def __init__(self, services: Services, kind: type[Scanned] = Scanned) -> None:
-        self._kind = kind
+    def __init__(self, services: Services) -> None:
         self._file = None if services.directory is None else services.directory / "status" / "scan.json"
-        self._scanned = kind(services.metadata.store_id)
+        self._scanned = Scanned(services.metadata.store_id)
         self._loaded: tuple[int, int] | None = None
         self._is_unsaved = False
 
@@ -63,7 +62,7 @@ class ScanState:
             with contextlib.suppress(OSError, ValueError, TypeError):
                 status = self._file.stat()
                 if (status.st_ino, status.st_mtime_ns) != self._loaded:
-                    scanned = self._kind(**json.loads(self._file.read_bytes()))
+                    scanned = Scanned(**json.loads(self._file.read_bytes()))
                     self._loaded = status.st_ino, status.st_mtime_ns
                     if scanned.store == self._scanned.store:
                         self._scanned = scanned

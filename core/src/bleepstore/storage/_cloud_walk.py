@@ -1,0 +1,143 @@
+"""Reads the keys of a served bucket in the order of S3, which compares UTF-8 bytes as Python compares text.
+
+``sync --delete`` deletes objects if a listing is out of order, so each reply of the cloud is checked.
+
+Azure compares UTF-16 code units. It lists the characters above U+FFFF, such as emoji, before those from
+U+F900, such as full-width letters. So the walk keeps *spans* of names that it has not read yet, and holds a
+name back until no span can have a lower one. With the other clouds, there is only one span.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from itertools import pairwise
+from typing import NamedTuple
+
+from bleepstore.storage._cloud_bucket import CloudBucket, Page, is_private
+from bleepstore.storage.backend import Unavailable, Unordered
+from bleepstore.storage.native import RESERVED, UpstreamObject
+
+MAX_CALLS = 100
+FIRST_HIGH = "\uf900"
+LAST_HIGH = "\uffee"
+"""The first and the last letter that UTF-16 sorts after :data:`FIRST_ASTRAL`. Azure refuses private ones."""
+FIRST_ASTRAL = "\U00010000"
+LAST_ASTRAL = "\U0010fffd"
+
+Found = tuple[str, UpstreamObject | None]
+"""A key and its object, or a common prefix and ``None``."""
+
+
+class _Span(NamedTuple):
+    """Names in the order of the cloud. No name in it is lower than ``start`` in the order of S3."""
+
+    start: str
+    end: str | None = None
+    marker: str | None = None
+    """The cloud's own position, if the span continues a page."""
+
+
+def common_prefix(key: str, prefix: str, delimiter: str) -> str | None:
+    at = key.find(delimiter, len(prefix)) if delimiter and key.startswith(prefix) else -1
+    return None if at < 0 else key[: at + len(delimiter)]
+
+
+class CloudWalk:
+    """The keys and common prefixes after ``after``. It skips the whole common prefix of ``after``."""
+
+    def __init__(self, cloud: CloudBucket, prefix: str, delimiter: str, after: str) -> None:
+        self._cloud = cloud
+        self._prefix = prefix
+        self._delimiter = delimiter
+        self._after = after
+        self._calls = 0
+        self._held: dict[str, UpstreamObject | None] = {}
+        self._spans = self._first_spans()
+
+    @property
+    def is_done(self) -> bool:
+        return not self._spans
+
+    async def read(self, size: int) -> list[Found]:
+        """Ask the cloud for ``size`` names. Returns those that are next, maybe none. Raises StorageFault."""
+        self._calls += 1
+        if self._calls > MAX_CALLS:
+            raise Unavailable(f"{self._cloud.place}: {MAX_CALLS} list requests found no object to serve")
+        span = self._spans.pop(0)
+        start = span.start if span.marker else self._cloud.accepted_start(span.start)
+        page = await self._cloud.read_page(
+            self._prefix, "" if span.marker else start, span.marker, size, by_folder=self._delimiter == "/"
+        )
+        self._check_order(start, [key for key, _ in page.objects])
+        # Some services repeat the folder that contains the start.
+        self._check_order(start, [folder for folder in page.folders if not start.startswith(folder)])
+        self._hold(page)
+
+        last = max([start, *page.folders, *(key for key, _ in page.objects)], key=self._cloud.order)
+        if page.marker is not None and self._is_before(last, span.end):
+            self._spans += self._rest(last, span.end, page.marker)
+            self._spans.sort(key=lambda other: other.start)
+        return self._release()
+
+    def _check_order(self, start: str, names: Iterable[str]) -> None:
+        orders = map(self._cloud.order, (start, *names))
+        if any(earlier > later for earlier, later in pairwise(orders)):
+            raise Unordered
+
+    def _hold(self, page: Page) -> None:
+        served = [(key, found) for key, found in page.objects if found is not None]
+        folders = [(folder, None) for folder in page.folders if self._cloud.may_have_keys(folder)]
+        for key, found in (*served, *folders):
+            group = common_prefix(key, self._prefix, self._delimiter)
+            if key.startswith(self._prefix) and (group or key) > self._after:
+                self._held[group or key] = None if group else found
+
+    def _release(self) -> list[Found]:
+        names = sorted(name for name in self._held if self.is_done or name <= self._spans[0].start)
+        if names:
+            self._after = names[-1]
+        return [(name, self._held.pop(name)) for name in names]
+
+    # --- spans --------------------------------------------------------------------------------------------
+
+    def _first_spans(self) -> list[_Span]:
+        after = self._after
+        if not after.startswith(self._prefix):
+            return [_Span("")] if after < self._prefix else []
+        spans = [_Span(self._end_of_group(after) or after)]
+        if self._cloud.sorts_utf16:
+            # These names follow `after` in S3, but the cloud has them before it.
+            for at in range(len(self._prefix), len(after)):
+                if "\ue000" <= after[at] < FIRST_ASTRAL:
+                    spans.append(_Span(after[:at] + FIRST_ASTRAL, after[:at] + FIRST_HIGH))
+        return sorted(spans, key=lambda span: span.start)
+
+    def _rest(self, last: str, end: str | None, marker: str) -> list[_Span]:
+        """The spans from the last name of a page to ``end``."""
+        first = _Span(last, end, marker)
+        skip = self._end_of_group(last)
+        if skip is not None and self._is_before(last, skip):
+            first = _Span(skip, end)
+        if not self._cloud.sorts_utf16:
+            return [first]
+
+        spans = []
+        for at in range(len(self._prefix), len(first.start)):
+            cut = first.start[:at] + FIRST_HIGH
+            if first.start[at] >= FIRST_ASTRAL and self._is_before(cut, end):
+                is_passed = first.start[:at] + FIRST_ASTRAL <= self._after
+                spans.append(_Span(first.start[:at] + LAST_HIGH if is_passed else cut, end))
+                end = cut
+        return [first._replace(end=end), *spans]
+
+    def _end_of_group(self, key: str) -> str | None:
+        """Where to continue if the listing needs no other key of the group that ``key`` is in."""
+        if self._delimiter == "/":
+            return None  # the cloud groups these itself
+        group = f"{RESERVED}/" if is_private(key) else common_prefix(key, self._prefix, self._delimiter)
+        if group is None:
+            return None
+        return self._cloud.accepted_start(group + (LAST_HIGH if self._cloud.sorts_utf16 else LAST_ASTRAL))
+
+    def _is_before(self, name: str, other: str | None) -> bool:
+        return other is None or self._cloud.order(name) < self._cloud.order(other)
