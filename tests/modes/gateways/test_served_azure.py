@@ -35,7 +35,7 @@ def blob(used):
         yield service.get_blob_client(BUCKET, used.prefix + "theirs")
 
 
-def test_directory_stub_is_counted_but_not_served(used):
+def test_directory_stub_is_named_but_not_served(used):
     put_with_folder_metadata(used, "dataset")
     put_with_folder_metadata(used, "marker/")
     put_with_folder_metadata(used, "has data", b"data")
@@ -44,9 +44,7 @@ def test_directory_stub_is_counted_but_not_served(used):
 
     assert status_code(server.s3.head_object, Bucket=BUCKET, Key="dataset") == 404
     assert keys_of(server) == {"dataset/part-0.parquet", "marker/", "has data"}
-    not_served = status_of(server)["not_served"]
-    assert not_served["count"] == 1
-    assert "hdi_isfolder" in not_served["examples"][0]
+    assert "hdi_isfolder" in server.run("rescan", status=1)
 
 
 def test_write_over_a_directory_stub_gets_400(used):
@@ -92,7 +90,7 @@ def test_start_fails_if_an_outage_hides_the_kind_of_namespace(used, proxy):
     assert "ServerBusy" in refusal(server)
 
 
-def test_blob_with_an_empty_metadata_value_does_not_stop_the_scan(used, blob):
+def test_blob_with_an_empty_metadata_value_is_listed(used, blob):
     blob.upload_blob(b"", metadata={"note": ""})
     server = scanned(used.served())
 

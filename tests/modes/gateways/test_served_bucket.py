@@ -25,14 +25,13 @@ from tests.modes.gateways.used_buckets import (
     keys_of,
     scanned,
     status_code,
-    status_of,
 )
 from tests.modes.gateways.verdict import judge, reasons
 from tests.smoke.test_smoke import aws_cli
 from tests.support.accounts import FIRST, SECOND
 from tests.support.emulators import aws, faulty_http
 from tests.support.emulators.upstreams import BUCKET
-from tests.support.waiting import PATIENCE, wait_for
+from tests.support.waiting import PATIENCE
 
 pytestmark = pytest.mark.system
 
@@ -106,13 +105,9 @@ def test_sync_gives_the_content_of_a_busy_untidy_bucket(used, churn, tmp_path):
     assert sync(server, tmp_path / "down", "--exclude", "busy/*") == expected
 
     churn()
-    rows = "SELECT CAST(key AS TEXT), size FROM current WHERE CAST(key AS TEXT) LIKE 'busy/%'"
-    wait_for(lambda: server.rows(rows) == [("busy/log", 4)])
     assert sync(server, tmp_path / "down") == {**expected, "busy/log": b"last"}
     assert keys_of(server) == {*expected, "busy/log", "Photos/"}
-    not_served = status_of(server)["not_served"]
-    assert not_served["count"] == 1
-    assert refused in not_served["examples"][0]
+    assert refused in server.run("rescan", status=1)
 
 
 @pytest.mark.parametrize(
@@ -133,7 +128,7 @@ def test_basic_object_tests_of_the_kit_pass(used, pins):
 
 
 @in_each_cloud
-def test_objects_of_another_program_are_usable_before_a_scan(used):
+def test_objects_of_another_program_are_usable_without_a_row(used):
     s3 = scanned(used.served(prelude=ONCE)).s3
     for name in ("read", "head", "copy", "delete", "batch", "kept", "matched", "replaced"):
         used.put(name)
@@ -225,6 +220,7 @@ def test_read_only_gateway_does_not_believe_a_listing_that_repeats_the_requested
     server = scanned(used.served("--read-only", prelude=ONCE))
     for key in ("private//x", "private\\x", "private/x/", "/private/x"):
         assert status_code(server.s3.get_object, Bucket=BUCKET, Key=key) in (400, 404), key
+        assert server.s3.list_objects_v2(Bucket=BUCKET, Prefix=key)["KeyCount"] == 0, key
     assert keys_of(server) == {"private/x"}
 
 
@@ -236,9 +232,10 @@ def test_internal_name_of_a_folder_marker_in_minio_gets_400(used):
 
 
 @in_each_cloud
-def test_read_only_gateway_serves_a_scanned_key_with_an_empty_segment(used):
+def test_read_only_gateway_serves_a_key_with_an_empty_segment(used):
     used.put("a//b")
     s3 = scanned(used.served("--read-only")).s3
+    assert s3.list_objects_v2(Bucket=BUCKET, Prefix="a//")["KeyCount"] == 1
     assert s3.get_object(Bucket=BUCKET, Key="a//b")["Body"].read() == b"theirs"
 
 
@@ -275,6 +272,18 @@ def test_object_with_metadata_that_no_header_can_hold_is_served(used):
     assert reply["Metadata"]["two%20words"] == "x"
     assert "x-injected" not in reply["ResponseMetadata"]["HTTPHeaders"]
     assert "clean" in server.run("rescan", then=["--verify"])
+
+
+def test_object_that_could_only_be_listed_gets_its_headers_once_it_is_readable(used):
+    used.put("denied")
+    with faulty_http.faulty(used.endpoint) as proxy:
+        s3 = used.served(endpoint=proxy.endpoint).start().s3
+        proxy.arm(faulty_http.refused(403), times=100, method="HEAD", target="denied")
+        assert "ContentType" not in s3.head_object(Bucket=BUCKET, Key="denied")
+        proxy.disarm()
+        reply = s3.get_object(Bucket=BUCKET, Key="denied")
+        assert reply["Body"].read() == b"theirs"
+        assert reply.get("ContentType") == "text/plain"
 
 
 def test_other_buckets_and_expiring_rules_are_refused(used):

@@ -261,7 +261,6 @@ def test_all_workers_serve_a_new_store(used):
         ({"prefix": "a/../b"}, {}, "storage.aws.prefix"),
         ({}, {"metadata": {"engine": "raft"}}, "cluster"),
         ({}, {"buckets": ["other"]}, "the only bucket"),
-        ({}, {"plugins": {"disabled": ["upkeep"]}}, "upkeep"),
     ],
 )
 def test_unfit_settings_are_refused(used, section, others, message):

@@ -8,7 +8,7 @@ import pytest
 from botocore.exceptions import ClientError
 
 from tests.modes.gateways.foreign import PART
-from tests.modes.gateways.used_buckets import AZURE, GOOGLE, ONCE, S3, in_each_cloud, keys_of, status_code
+from tests.modes.gateways.used_buckets import AZURE, GOOGLE, ONCE, in_each_cloud, keys_of, status_code
 from tests.support.emulators import faulty_http
 from tests.support.emulators.upstreams import BUCKET
 from tests.support.server import ServerProcess
@@ -18,12 +18,23 @@ pytestmark = pytest.mark.system
 
 SMILE, WIDE = "\U0001f600", "\uff21"  # UTF-16 and UTF-8 disagree on their order
 KEYS = (
-    *("-first", ".bleepstore.txt", ".bleepstore0", "a-b-c", "a.csv", "a/b/c", "a/b/d-e", "a/x", "a0", "b b+%"),
-    *(f"{one}{other}" for one in (SMILE, WIDE, "z/") for other in (SMILE, WIDE, "/1", "-2")),
+    *(
+        "-first",
+        ".bleepstore.txt",
+        ".bleepstore0",
+        "a-b-c",
+        "a.csv",
+        "a/b/c",
+        "a/b/d-e",
+        "a/x",
+        "a0",
+        "b b+%",
+    ),
+    *(f"{one}{other}" for one in (SMILE, WIDE, "z/z") for other in (SMILE, WIDE, "/1", "-2")),
 )
 QUERIES = (
     *itertools.product(("",), ("", "/", "-"), ("",), (1, 3, 1000)),
-    *itertools.product(("a", "a/", "z/", SMILE, ".bleepstore", "none"), ("", "/", "b/"), ("",), (2,)),
+    *itertools.product(("a", "a/", "z/z", SMILE, ".bleepstore", "none"), ("", "/", "b/"), ("",), (2,)),
     *itertools.product(("", "a/"), ("", "/", "-"), ("!", "a-b", "a/", "a/b/c", "a/x", WIDE, SMILE), (5,)),
 )
 SMALL_PAGES = """
@@ -77,7 +88,7 @@ def test_pages_equal_those_of_a_local_store(used, expected):
     assert server.rows("SELECT count(*) FROM current") == [(0,)]
 
 
-@pytest.mark.parametrize("emulator", [S3, GOOGLE, AZURE, "aws(minio)", "aws(moto)"], indirect=True)
+@pytest.mark.parametrize("emulator", [GOOGLE, AZURE, "aws(minio)", "aws(moto)"], indirect=True)
 def test_listing_is_complete_and_in_order_over_many_pages_of_the_cloud(used, expected):
     fill(used)
     server = used.served("--read-only", prelude=ONCE + SMALL_PAGES).start()

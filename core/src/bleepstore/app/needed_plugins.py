@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bleepstore.app.plugins.plugin_manager import Manager
 from bleepstore.app.store_for_tests import OPTION
-from bleepstore.config.data_directory import CLOUDS, FILES
+from bleepstore.config.data_directory import FILES
 from bleepstore.optional.bundled_parts import REINSTALL
 from bleepstore.settings import ConfigError, Settings
 
@@ -17,14 +17,6 @@ def check_needed_plugins(settings: Settings, manager: Manager) -> None:
 
         check_folder_settings(settings)  # it has the message for a disabled plugin
         raise _not_installed("a served folder", "upkeep")
-    if settings.storage.backend in CLOUDS and not manager.has_plugin("upkeep"):
-        from bleepstore.config.served_bucket import configured_bucket
-
-        if configured_bucket(settings) is not None:
-            raise ConfigError(
-                "plugins.disabled: a served bucket needs the plugin upkeep, which finds its objects: "
-                f"enable it, or {REINSTALL}"
-            )
 
     # The plugin rehearsal imports these two for its faults and its request log, even if they are disabled.
     if settings.server.for_tests and manager.has_plugin("rehearsal"):

@@ -50,7 +50,7 @@ class CloudWalk:
         self._prefix = prefix
         self._delimiter = delimiter
         self._after = after
-        self._calls = 0
+        self.calls = 0
         self._held: dict[str, UpstreamObject | None] = {}
         self._spans = self._first_spans()
 
@@ -60,8 +60,8 @@ class CloudWalk:
 
     async def read(self, size: int) -> list[Found]:
         """Ask the cloud for ``size`` names. Returns those that are next, maybe none. Raises StorageFault."""
-        self._calls += 1
-        if self._calls > MAX_CALLS:
+        self.calls += 1
+        if self.calls > MAX_CALLS:
             raise Unavailable(f"{self._cloud.place}: {MAX_CALLS} list requests found no object to serve")
         span = self._spans.pop(0)
         start = span.start if span.marker else self._cloud.accepted_start(span.start)
@@ -71,6 +71,9 @@ class CloudWalk:
         self._check_order(start, [key for key, _ in page.objects])
         # Some services repeat the folder that contains the start.
         self._check_order(start, [folder for folder in page.folders if not start.startswith(folder)])
+        if page.marker is not None and len(page.objects) >= size:
+            # Some services count only the objects, and add folders that are beyond the page.
+            page = page._replace(folders=[one for one in page.folders if one < page.objects[-1][0]])
         self._hold(page)
 
         last = max([start, *page.folders, *(key for key, _ in page.objects)], key=self._cloud.order)

@@ -8,7 +8,16 @@ Other programs write there at any time, so a key without a row may still have an
 from __future__ import annotations
 
 from bleepstore.errors import S3Error
-from bleepstore.metadata import BucketRecord, Deleted, Listing, ObjectEntry, ObjectRecord, Reason, Refused, VersionEntry
+from bleepstore.metadata import (
+    BucketRecord,
+    Deleted,
+    Listing,
+    ObjectEntry,
+    ObjectRecord,
+    Reason,
+    Refused,
+    VersionEntry,
+)
 from bleepstore.metadata.commands import CreateBucket, DeleteBucket, DeleteObject
 from bleepstore.metadata.engine import only_version
 from bleepstore.objects.gateway.cloud_listing import is_real_prefix, list_cloud
@@ -121,7 +130,9 @@ class BucketObjects(GatewayObjects):
     async def list_versions(
         self, bucket: BucketRecord, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int
     ) -> Listing[VersionEntry]:
-        page = await self.list_objects(bucket, prefix=prefix, delimiter=delimiter, after=after[0], limit=limit)
+        page = await self.list_objects(
+            bucket, prefix=prefix, delimiter=delimiter, after=after[0], limit=limit
+        )
         versions = [entry if isinstance(entry, str) else only_version(entry) for entry in page.entries]
         return Listing(entries=versions, truncated=page.truncated)
 

@@ -20,6 +20,8 @@ PAGE = 1000
 """The most names that S3 and Google list in one reply."""
 LOOKAHEAD = 3
 """Further names for a page: the repeated start, the gateway's hidden folder, and the start of the next page."""
+CALLS_TO_FILL = 10
+"""After this many list requests, a small page is returned although it is not full."""
 
 
 async def list_cloud(
@@ -46,10 +48,10 @@ async def list_cloud(
 
     walk = CloudWalk(cloud, prefix, delimiter, after)
     size = min(limit + LOOKAHEAD, PAGE)
-    while not walk.is_done and len(found) <= limit:
+    # A large page that lacks a few names is not worth a second request.
+    enough_calls = 1 if size == PAGE else CALLS_TO_FILL
+    while not walk.is_done and len(found) <= limit and not (found and walk.calls >= enough_calls):
         found += await walk.read(size)
-        if found and size == PAGE:
-            break  # a short page is cheaper than a second request
         size = PAGE
     if cloud.read_only and delimiter == "/" and 0 < limit < len(found):
         await _check_next_page(cloud, prefix, found[limit - 1][0], found[limit:])

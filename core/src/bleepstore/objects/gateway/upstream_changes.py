@@ -124,7 +124,9 @@ async def adopt(
         elif not is_served:  # a served bucket is the cloud's own, so the cloud's date is the arrival
             attributes = with_arrival(attributes, engines.clock())
         content = Content(size=upstream.size, blob=name, token=upstream.token)
-        return await update_row(content, etag, served_date(upstream) if is_served else upstream.modified, attributes)
+        return await update_row(
+            content, etag, served_date(upstream) if is_served else upstream.modified, attributes
+        )
     raise Unavailable(f"{name}: the object is changing in the cloud faster than it can be read")
 
 

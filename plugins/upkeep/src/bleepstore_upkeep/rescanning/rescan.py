@@ -10,7 +10,7 @@ finding     meaning                                     with ``fix``
 *damaged*   with ``verify``: bytes and ETag differ
 =========== =========================================== ==============================================
 
-Nothing is written to the cloud.
+Nothing is written to the cloud. A served bucket has no *unknown* objects, because it lists the cloud.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from bleepstore.metadata import BucketRecord, Intent, MetadataDamaged, ObjectEntry, ObjectRecord, Refused
+from bleepstore.objects.gateway.bucket_objects import BucketObjects
 from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
 from bleepstore.objects.gateway.upstream_changes import with_valid_headers
@@ -169,6 +170,9 @@ class Rescan:
             return
         if row is not None and await self._is_newer_than_listing(row, listed):
             return
+        if row is None and self._services.objects._lists_cloud:
+            await self._verify_without_row(bucket, listed.key)
+            return
         if row is None:
             text = "the store has no record of this object"
             await self._report_difference("unknown", bucket, listed.bucket, listed.key, None, text, "added")
@@ -181,6 +185,17 @@ class Rescan:
             )
         elif self._verify is not None and bucket is not None:
             await self._verify(bucket, listed.key)
+
+    async def _verify_without_row(self, bucket: BucketRecord | None, key: str) -> None:
+        """In a served bucket, an object gets its row when it is first read, and needs none before."""
+        if self._verify is None or bucket is None:
+            return
+        try:
+            await cast("BucketObjects", self._services.objects).refresh(bucket, key, None)
+        except StorageFault as fault:
+            self._add_finding("unreadable", bucket.name, key, str(fault))
+        else:
+            await self._verify(bucket, key)
 
     async def _is_newer_than_listing(self, row: ObjectRecord, listed: UpstreamObject) -> bool:
         """Whether a running server has written the object since. Adopting it would drop its list of parts."""

@@ -12,7 +12,6 @@ from bleepstore.monitoring.client_text import quoted
 from bleepstore.monitoring.exclusion_advice import MACOS_PRIVACY, how_to_exclude
 from bleepstore.monitoring.failing_work import MAX_EXAMPLES, one_line
 from bleepstore.problems import Problem
-from bleepstore.terminal import counted
 
 from bleepstore_upkeep.rescanning.scan_round import Round
 
