@@ -153,7 +153,7 @@ paths:
         Quotas count more than the sizes that this API reports (see docs/secure/quotas.md). A quota stays in effect
         until it is set again, or until the server starts with a changed quota in its configuration. Deleting a bucket
         deletes its quota, and a new bucket with the same name has none. For a limit that always applies, use
-        SetAccountQuota.
+        SetAccountQuota. A served cloud bucket enforces no quotas: a new limit gets 501, and an existing one can be removed.
       parameters:
         - $ref: "#/components/parameters/Bucket"
       requestBody:
@@ -191,7 +191,7 @@ paths:
       summary: Set the total quota for all of an account's buckets. null means unlimited.
       description: >-
         The quota stays in effect until it is set again, or until the server starts with a changed quota in its
-        configuration.
+        configuration. In a served cloud bucket, a new limit gets 501.
       parameters:
         - $ref: "#/components/parameters/Account"
       requestBody:
@@ -2277,8 +2277,8 @@ components:
         public:
           type: boolean
           description: Whether the bucket's policy or ACL grants access to everyone.
-        objects: {type: integer, minimum: 0}
-        bytes: {type: integer, minimum: 0}
+        objects: {type: [integer, "null"], minimum: 0, description: "null for a served cloud bucket, whose usage is unknown."}
+        bytes: {type: [integer, "null"], minimum: 0}
         parts: {type: integer, minimum: 0}
         part_bytes: {type: integer, minimum: 0}
         max_objects: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
@@ -2304,8 +2304,8 @@ components:
         access_key: {type: string}
         id: {type: string}
         name: {type: string}
-        objects: {type: integer, minimum: 0}
-        bytes: {type: integer, minimum: 0}
+        objects: {type: [integer, "null"], minimum: 0, description: "null for a served cloud bucket, whose usage is unknown."}
+        bytes: {type: [integer, "null"], minimum: 0}
         parts: {type: integer, minimum: 0}
         part_bytes: {type: integer, minimum: 0}
         max_objects: {type: [integer, "null"], minimum: 0, maximum: 4611686018427387904}
@@ -2849,24 +2849,14 @@ components:
         cloud:
           type: object
           description: Only for a served cloud bucket.
-          required: [url, read_only, scan_progress, last_scan]
+          required: [url, read_only]
           additionalProperties: false
           properties:
             url: {type: string}
             read_only: {type: boolean}
-            scan_progress: {type: integer, description: The objects that the running scan has compared. 0 between scans.}
-            last_scan:
-              type: [object, "null"]
-              description: null until the first scan has ended. Listings have all changes from before it began.
-              required: [began, ended, objects]
-              additionalProperties: false
-              properties:
-                began: {$ref: "#/components/schemas/Time"}
-                ended: {$ref: "#/components/schemas/Time"}
-                objects: {type: integer}
         not_served:
           type: object
-          description: Only for a served folder or cloud bucket. The names in it that cannot be buckets or keys.
+          description: Only for a served folder. The names in it that cannot be buckets or keys.
           required: [count, examples]
           additionalProperties: false
           properties:

@@ -152,15 +152,6 @@ def test_commands_read_the_url_from_the_running_store(tagged, tmp_path):
     assert (tmp_path / "out" / BUCKET / "a").read_bytes() == b"theirs"
 
 
-def test_export_fails_and_names_the_objects_that_it_left_out(used, tmp_path):
-    used.put("a/./b")
-    server = scanned(used.served(prelude=ONCE))
-    used.put("unscanned")
-    output = server.run("export", then=[tmp_path / "out"], status=1)
-    assert "unscanned" in output
-    assert "a/./b" in output
-
-
 @pytest.mark.parametrize("options", [(), ("--read-only",)])
 def test_steps_that_salvage_prints_serve_the_bucket_again(used, tmp_path, options):
     used.put("a")

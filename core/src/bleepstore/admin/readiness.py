@@ -13,7 +13,6 @@ import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from time import monotonic
-from typing import NamedTuple
 
 from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.exchange import Services, SharedState
@@ -53,17 +52,8 @@ REASONS: Sequence[tuple[type[StorageFault], str]] = (
 log = logging.getLogger("bleepstore.admin")
 
 
-class ScanProgress(NamedTuple):
-    """The scans of a served cloud bucket. Times are in milliseconds since 1970, or 0."""
-
-    listed: int
-    last_objects: int | None
-    last_began: int
-    last_ended: int
-
-
 class Scans(ABC):
-    """What the scans of a served folder or cloud bucket tell the admin API. Other stores lack it."""
+    """What the scans of a served folder tell the admin API. Other stores lack it."""
 
     @staticmethod
     def of(shared: SharedState) -> Scans | None:
@@ -80,10 +70,6 @@ class Scans(ABC):
     @abstractmethod
     def unserved(self) -> tuple[int, Sequence[str]]:
         """How many names cannot be buckets or keys, and the first of them with their causes."""
-
-    def progress(self) -> ScanProgress | None:
-        """The running and the last scan of a cloud bucket."""
-        return None
 
 
 class FolderAdvice:

@@ -8,6 +8,7 @@ from bleepstore.metadata.commands import Command
 
 SERVED_BUCKET_LEVEL = 23
 """Code with a lower level would look for the objects below ``BUCKET/``, and delete all rows."""
+NO_QUOTAS = "a served cloud bucket cannot have quotas, because its usage is unknown"
 
 
 @dataclass(slots=True, kw_only=True, eq=False, repr=False)

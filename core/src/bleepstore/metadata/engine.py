@@ -20,6 +20,7 @@ from bleepstore.metadata.encryption import DataKey, KeyAnswer
 from bleepstore.metadata.errors import MetadataUnavailable
 from bleepstore.metadata.event_reads import EventReads
 from bleepstore.metadata.job_records import JobReads
+from bleepstore.metadata.listing_search import search_listing
 from bleepstore.metadata.object_annotations import AnnotationReads
 from bleepstore.metadata.records import (
     BucketRecord,
@@ -40,14 +41,12 @@ from bleepstore.metadata.records import (
 )
 from bleepstore.metadata.rehearsal_commands import RehearsalReads
 from bleepstore.metadata.replication import ReplicationReads
-from bleepstore.metadata.search import FoundObject, FoundObjects, Search, key_matcher, search_slices
+from bleepstore.metadata.search import FoundObjects, Search
 from bleepstore.metadata.usage_reads import UsageReads
 from bleepstore.metadata.version_reads import VersionReads, only_version
 from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.storage import ENDINGS, Blob, Measure
 
-_SEARCHED_PAGE = 1000
-"""Objects per page of the listing that :meth:`MetadataEngine.search` reads."""
 _State = tuple[str, int, str, int]
 
 
@@ -264,7 +263,7 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         searched: the caller continues to the end, and merges the results. This default implementation reads
         listings.
         """
-        return await search_slices(search, partial(self._search_page, bucket, search), after, seconds)
+        return await search_listing(partial(self.list_objects, bucket), search, after=after, seconds=seconds)
 
     async def search_words(
         self, bucket: int, search: Search, words: str, *, after: str = "", seconds: float = 0.25
@@ -274,27 +273,8 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         Case and accents are ignored, and ``*`` is a wildcard: see "Search for objects" in the specification
         of the admin API. This default implementation reads listings.
         """
-        from bleepstore.metadata.word_search import matching_keys, read_words  # Unicode's tables take memory
-
-        wanted = read_words(words)
-
-        async def read(start: str, last: FoundObject | None) -> FoundObjects:
-            objects, position = await self._search_page(bucket, search, start, last)
-            indexes = await matching_keys([one.key for one in objects], wanted)
-            return FoundObjects([objects[index] for index in indexes], position)
-
-        return await search_slices(search, read, after, seconds)
-
-    async def _search_page(
-        self, bucket: int, search: Search, after: str, _: FoundObject | None
-    ) -> FoundObjects:
-        matches = key_matcher(search.text)
-        page = await self.list_objects(
-            bucket, prefix=search.prefix, delimiter="", after=after, limit=_SEARCHED_PAGE
-        )
-        entries = [entry for entry in page.entries if not isinstance(entry, str)]
-        found = [FoundObject(one.key, one.size, one.modified) for one in entries if matches(one.key)]
-        return FoundObjects(found, entries[-1].key if page.truncated else None)
+        list_page = partial(self.list_objects, bucket)
+        return await search_listing(list_page, search, words, after=after, seconds=seconds)
 
     async def list_versions(
         self, bucket: int, *, prefix: str, delimiter: str, after: tuple[str, str], limit: int

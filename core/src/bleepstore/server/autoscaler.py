@@ -57,9 +57,7 @@ class Autoscaler:
         busy = 0
         used = time.process_time()
         at = time.monotonic()
-        backend = self._settings.storage.backend
-        section = self._settings.sections.get(f"storage.{backend}")
-        has_scans = backend == FILES or getattr(section, "as_bucket", None) is not None
+        has_scans = self._settings.storage.backend == FILES
         rebalancer = Rebalancer(lambda: [worker.pid for worker in self.workers])
         try:
             while not server.draining:

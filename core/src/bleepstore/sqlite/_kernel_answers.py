@@ -27,7 +27,7 @@ def preload() -> None:
 
 
 def served_bucket(database: Path) -> str | None:
-    from bleepstore.sqlite.apply.served_bucket_note import SERVED_BUCKET_QUERY
+    from bleepstore.sqlite.apply.usage_counters import SERVED_BUCKET_QUERY
     from bleepstore.sqlite.file_uri import file_uri
 
     if not os.path.isfile(database):  # noqa: PTH113 - Path.is_file can raise

@@ -77,8 +77,8 @@ from bleepstore.metadata.version_ids import place_id
 from bleepstore.metadata.watch_commands import WatchReads
 from bleepstore.sqlite.apply.dialect_note import DIALECT_QUERY
 from bleepstore.sqlite.apply.references import segment_spans
-from bleepstore.sqlite.apply.served_bucket_note import SERVED_BUCKET_QUERY
 from bleepstore.sqlite.apply.upkeep_commands import FIRST_ACCOUNT
+from bleepstore.sqlite.apply.usage_counters import SERVED_BUCKET_QUERY
 from bleepstore.sqlite.checksums.row_checksums import check, checked_rows, checksummed_tables
 from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.feature_reads import task_reads
@@ -186,6 +186,8 @@ class SqliteReads(MetadataEngine):
     async def quotas(self, bucket: BucketRecord) -> Sequence[Usage]:
         # This is a point read if there is no quota.
         if not self._reader.has_quota(bucket.owner, bucket.id):
+            return ()
+        if await self.served_bucket() is not None:  # it lacks most rows, so it enforces no quotas
             return ()
         return await super().quotas(bucket)
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
+from functools import partial
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectEntry, VersionEntry
+from bleepstore.metadata import BucketRecord, Listing, MetadataDamaged, ObjectEntry, VersionEntry
 from bleepstore.metadata.bucket_copies import HIDDEN
 from bleepstore.metadata.hidden_buckets import hidden_buckets
 from bleepstore.metadata.version_ids import VERSIONING, place_id
@@ -59,15 +60,22 @@ async def open_and_hidden_buckets(services: Services) -> AsyncIterator[BucketRec
         waiting = await anext(hidden, None)
 
 
-async def all_rows(
-    services: Services, bucket: BucketRecord, *, prefix: str = ""
+def all_objects(services: Services, bucket: BucketRecord, *, prefix: str = "") -> AsyncIterator[ObjectEntry]:
+    """Yield the objects with this prefix that clients see, in byte order. Raises StorageFault."""
+    return _entries(partial(services.objects.list_objects, bucket), prefix)
+
+
+def all_rows(services: Services, bucket: BucketRecord, *, prefix: str = "") -> AsyncIterator[ObjectEntry]:
+    """Yield the objects with this prefix that have a row. In a served bucket, most have none."""
+    return _entries(partial(services.metadata.list_objects, bucket.id), prefix)
+
+
+async def _entries(
+    list_page: Callable[..., Awaitable[Listing[ObjectEntry]]], prefix: str
 ) -> AsyncIterator[ObjectEntry]:
-    """Yield the objects of a bucket with this prefix, in byte order of their keys."""
     after = ""
     while True:
-        page = await services.metadata.list_objects(
-            bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
-        )
+        page = await list_page(prefix=prefix, delimiter="", after=after, limit=PAGE)
         for entry in page.entries:
             assert isinstance(entry, ObjectEntry)
             after = entry.key
@@ -82,8 +90,8 @@ async def all_versions(
     """Yield the versions of objects with this prefix, without delete markers."""
     after = ("", "")
     while True:
-        page = await services.metadata.list_versions(
-            bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
+        page = await services.objects.list_versions(
+            bucket, prefix=prefix, delimiter="", after=after, limit=PAGE
         )
         for entry in page.entries:
             assert isinstance(entry, VersionEntry)

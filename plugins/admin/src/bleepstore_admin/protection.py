@@ -161,6 +161,8 @@ async def _is_empty(services: Services) -> bool:
     metadata = services.metadata
     if type(metadata).usage is MetadataEngine.usage:  # such an engine counts nothing
         return False
+    if services.objects._lists_cloud:  # a served bucket can have objects without rows
+        return False
     try:
         if _has_data(await metadata.usage(services.accounts.first.id)):  # the usual case, with one read
             return False

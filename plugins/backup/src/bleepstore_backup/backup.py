@@ -400,7 +400,7 @@ async def back_up(
     contents = await asyncio.to_thread(summary, backup_database)
     document = {
         "directory": str(folder),
-        **contents._asdict(),
+        **contents.document(),
         "intact": copied.code == DONE,
         "same_disk": destination.same_disk,
         "metadata_only": source.objects is None,

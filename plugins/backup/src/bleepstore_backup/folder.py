@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.config.built_in_engine import built_in_engine
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataUnavailable
 from bleepstore.metadata.commands import ENCRYPTION_LEVEL
 from bleepstore.settings import Settings
@@ -143,6 +144,19 @@ class Contents(NamedTuple):
     def __str__(self) -> str:
         return f"{counted(self.objects, 'object')}, {format_bytes(self.bytes)}"
 
+    def document(self) -> dict[str, int | None]:
+        return {"objects": self.objects, "bytes": self.bytes}
+
+
+class ServedContents(Contents):
+    """The rows of a served cloud bucket. Reports hide their numbers, because most objects have no row."""
+
+    def __str__(self) -> str:
+        return "the settings of a served cloud bucket"
+
+    def document(self) -> dict[str, int | None]:
+        return {"objects": None, "bytes": None}
+
 
 def summary(database: Path) -> Contents:
     """Count the objects and bytes in a database. Raises sqlite3.Error."""
@@ -152,7 +166,8 @@ def summary(database: Path) -> Contents:
     with contextlib.closing(connect(database, read_only=True)) as connection:
         query = f"SELECT count(*), coalesce(sum(size), 0) FROM ({versions})"  # noqa: S608 - constants
         query += f" WHERE bucket_id NOT IN {HIDDEN_BUCKETS.format('main')}"
-        return Contents(*connection.execute(query).fetchone())
+        kind = Contents if built_in_engine().served_bucket(database) is None else ServedContents
+        return kind(*connection.execute(query).fetchone())
 
 
 def key_reminders(database: Path, *, has_root_key: bool = False) -> list[str]:

@@ -31,6 +31,7 @@ from bleepstore.auth.policy_terms import ARN
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Access, Exchange, Load, Operation
 from bleepstore.metadata.version_ids import NULL_VERSION
+from bleepstore.objects.current_rows import current_row
 from bleepstore.turns import next_turn
 from bleepstore.user_input.byte_order_marks import without_mark
 
@@ -288,6 +289,9 @@ async def _access(call: Call, identity: Identity, operation: Operation, resource
     bucket, record = await x.services.metadata.object(name, key)
     if bucket is None and operation.loads is not Load.NOTHING:
         raise IamError("NoSuchEntity", f"There is no bucket {name[:64]}.")
+    if bucket is not None and record is not None:
+        # A served bucket can have the ACL and tags of an object that another program has replaced.
+        record = await current_row(x.services.objects, bucket, key)
     return Access(
         identity=identity,
         permission=operation.permission,

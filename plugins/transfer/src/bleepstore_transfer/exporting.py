@@ -19,6 +19,7 @@ from bleepstore.backups.point_options import add_point_options, check_apart, ope
 from bleepstore.exchange import Services
 from bleepstore.interprocess import system
 from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
+from bleepstore.objects.current_rows import row_of_listed
 from bleepstore.objects.store import CHANGED
 from bleepstore.sqlite.files.folder_kinds import check_ordinary_folder, is_backup, refuse_path_of_target
 from bleepstore.storage import StorageFault
@@ -26,7 +27,7 @@ from bleepstore.storage._cloud_bucket import cloud_of, served_cloud
 from bleepstore.storage.native import NativeBackend
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.parallel_work import for_each
-from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_rows, older_versions, readable_buckets
+from bleepstore.upkeep.store_listing import PAGE, all_buckets, all_objects, older_versions, readable_buckets
 from bleepstore.upkeep.upstream_listing import gateway_of, is_same, upstream_of
 from bleepstore.user_input.bucket_addresses import merge_prefixes
 
@@ -165,10 +166,12 @@ async def _keys(
     """Yield the keys and sizes of the objects. If a damaged row ends the listing, go on without it."""
     after = ""
     try:
-        async for entry in all_rows(services, bucket, prefix=prefix):
+        async for entry in all_objects(services, bucket, prefix=prefix):
             after = entry.key
             yield entry.key, int(entry.size)
     except LISTING_ERRORS:
+        if services.objects._lists_cloud:
+            raise  # the remaining rows are not the remaining objects
         text = f"objects whose rows cannot be read are not exported: {_rescue(services)} may recover them"
         report.add_finding("damaged", bucket.name, "", text)
         while page := await services.metadata.upstream_states(bucket, after=after, limit=PAGE):
@@ -272,7 +275,8 @@ async def _upstream_keys(storage: NativeBackend, bucket: str, prefix: str) -> As
 async def _report_unscanned(options: Namespace, services: Services, report: Report) -> None:
     """Report the objects that the export has missed.
 
-    The export follows the rows, and a served folder or bucket can have objects that no scan has seen yet.
+    The export follows the rows, and a served folder can have files that no scan has seen yet. The listing
+    of a served bucket hides only the keys that cannot be served.
     """
     gateway = gateway_of(services)
     assert gateway is not None
@@ -281,6 +285,8 @@ async def _report_unscanned(options: Namespace, services: Services, report: Repo
     upstream = upstream_of(services, gateway, findings, options.bucket)
     async for name in upstream.buckets():
         async for listed in upstream.objects(name, options.prefix):
+            if services.objects._lists_cloud:
+                continue
             with suppress(MetadataDamaged):  # the export has reported it
                 _, row = await services.metadata.object(name, listed.key)
                 if row is None or not is_same(row, listed):
@@ -343,12 +349,14 @@ class Export:
         key, size = entry
         async with self._large if size > SMALL else nullcontext():
             try:
-                _, row = await self._services.metadata.object(bucket.name, key)
+                row = await row_of_listed(self._services.objects, bucket, key)
                 if row is not None:
                     await self._take(bucket, row)
             except MetadataDamaged:
                 text = "its metadata is damaged or does not match its checksum: not exported"
                 self._report.add_finding("damaged", bucket.name, key, text)
+            except StorageFault as error:
+                self._report.add_finding("unreadable", bucket.name, key, str(error) or type(error).__name__)
 
     async def _take(self, bucket: BucketRecord, row: ObjectRecord) -> None:
         self._report.progress.objects += 1

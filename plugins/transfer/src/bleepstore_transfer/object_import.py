@@ -31,6 +31,7 @@ from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_KMS, Encryp
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import RecordWriteTimes
+from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
@@ -109,7 +110,12 @@ class Importer:
             return
         row = None
         if bucket is not None:  # a dry run does not create a missing bucket
-            _, row = await self._services.metadata.object(bucket.name, item.key)
+            try:
+                row = await current_row(self._services.objects, bucket, item.key)
+            except (S3Error, StorageFault) as error:  # a served bucket asks its cloud
+                cause = error.message if isinstance(error, S3Error) else str(error)
+                self._add_finding("unwritable", item, cause)
+                return
         try:
             is_here = row is not None and await self._is_imported(row, item)
         except ObjectFault as error:

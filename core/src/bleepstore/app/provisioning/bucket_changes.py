@@ -31,6 +31,7 @@ from bleepstore.app.provisioning.bucket_rules import (
 from bleepstore.app.provisioning.configured_buckets import APPLIED
 from bleepstore.app.provisioning.declared_documents import error_text, place_of
 from bleepstore.app.provisioning.entry_sources import Undeclared, is_present, source_of
+from bleepstore.app.provisioning.unenforced_quotas import REMOVE_SETTING
 from bleepstore.auth.policies.acl_controls import public_access
 from bleepstore.auth.policies.actions import POLICY
 from bleepstore.errors import S3Error
@@ -289,6 +290,11 @@ class BucketChange:
     async def _plan_quota(self) -> None:
         fields = {"quota": "max_bytes", "max_objects": "max_objects"}
         changed = {option: self._wanted[option] for option in fields if self._has_changed(option)}
+        if self._services.objects._lists_cloud and self._entry is not None:
+            stored = await self._services.metadata.usage(self._bucket.owner, self._bucket.id)
+            for option, value in changed.items():
+                if value not in (None, getattr(stored, fields[option])):
+                    self.errors.append(f"{place_of(self._entry, option)}: {REMOVE_SETTING}")
 
         async def set_quota() -> None:
             used = await self._services.metadata.usage(self._bucket.owner, self._bucket.id)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from bleepstore.app.provisioning.account_quotas import apply_quotas
+from bleepstore.app.provisioning.account_quotas import apply_quotas, refused_quotas
 from bleepstore.app.provisioning.configured_buckets import (
     APPLIED,
     BucketMustWait,
@@ -26,6 +26,7 @@ from bleepstore.app.provisioning.configured_users import user_provisioning
 from bleepstore.app.provisioning.entry_sources import Undeclared, absent_sources
 from bleepstore.app.provisioning.interrupted_imports import resume_versioning
 from bleepstore.app.provisioning.unbound_policies import bind_stored_policies
+from bleepstore.app.provisioning.unenforced_quotas import quota_problems
 from bleepstore.auth.policies.named_buckets import NamedBucket, is_named
 from bleepstore.exchange import Services
 from bleepstore.interprocess.shared_memory import Area, SharedMemory, server_file
@@ -148,7 +149,7 @@ class Provisioning:
             with suppress(MetadataDamaged):  # applying them reports that
                 undeclared = await self.users.undeclared()
         lines: list[str] = []
-        errors: list[str] = []
+        errors = await refused_quotas(self._services)
         for name in await self._bucket_names():
             with suppress(MetadataDamaged):  # applying it reports that
                 bucket = await metadata.bucket(name)
@@ -229,6 +230,7 @@ class Provisioning:
                 text = f"The options of {entry.name} in `buckets` are not applied: {_OTHER_OWNER}."
                 remedy = "Write the entry as OWNER/BUCKET, or choose another name, and restart."
                 problems.append(_not_applied(text, remedy, subject=name))
+        problems += await quota_problems(services)
         if self._fault:
             text = f"Some configured buckets or quotas have not been applied: {self._fault}."
             remedy = "Fix the cause. The server retries every second; only a changed file needs a restart."

@@ -19,6 +19,8 @@ log = logging.getLogger("bleepstore")
 
 async def report_full_quotas(services: Services) -> None:
     """Log one line with all exceeded quotas, if there are any."""
+    if services.objects._lists_cloud:
+        return  # its usage is unknown
     full = await services.metadata.over_quota()
     if not full:
         return

@@ -7,16 +7,21 @@ and for a GetObjectTagging, and the plugin gets only what these requests would r
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import suppress
 
+from bleepstore.auth.policies.object_permissions import READ_OBJECT
 from bleepstore.exchange import Exchange
 from bleepstore.metadata import Listing, ObjectEntry, ObjectRecord, VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION
+from bleepstore.objects.current_rows import current_row, describes
 from bleepstore.plugin import ListingSpec, ObjectDetails
-from bleepstore.s3.authorization import may_read_headers, may_read_tags
+from bleepstore.s3.authorization import may, may_read_headers, may_read_tags
 from bleepstore.s3.headers.encryption_headers import encryption_headers
 from bleepstore.s3.headers.lock_headers import is_locked, lock_headers
+from bleepstore.storage import AccessRefused, Unsupported
 from bleepstore.turns import in_turns
+from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.xml import escape
 
 _is_element_name = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]*").fullmatch
@@ -26,12 +31,35 @@ async def detail_elements(
     x: Exchange, page: Listing[ObjectEntry] | Listing[VersionEntry], specs: Sequence[ListingSpec]
 ) -> list[str]:
     """XML text for each entry of the page that is not a common prefix."""
+    entries = [entry for entry in page.entries if not isinstance(entry, str)]
+    if x.services.objects._lists_cloud:
+        await _refresh_rows(x, entries)
     texts = []
-    async for entry in in_turns([entry for entry in page.entries if not isinstance(entry, str)]):
+    async for entry in in_turns(entries):
         details = await _details(x, entry)
         texts.append("" if details is None else "".join(_xml(spec.elements(details)) for spec in specs))
     x.refusal = ""  # the listing itself was allowed
     return texts
+
+
+async def _refresh_rows(x: Exchange, entries: Sequence[ObjectEntry | VersionEntry]) -> None:
+    """Ask the cloud for the headers that the rows of a served bucket lack. Raises Unavailable."""
+    bucket = x.loaded_bucket
+
+    async def outdated_keys() -> AsyncIterator[str]:
+        async for entry in in_turns(entries):
+            _, row = await x.services.metadata.object(bucket.name, entry.key)
+            is_current = row is not None and describes(row, entry) and row.modified == entry.modified
+            # As with HeadObject, only a caller who may read the object causes a request to the cloud.
+            if not is_current and await may(x, READ_OBJECT, entry.key, row):
+                yield entry.key
+
+    async def refresh(key: str) -> None:
+        # An object that cannot be read has no details, and must not fail the listing.
+        with suppress(AccessRefused, Unsupported):
+            await current_row(x.services.objects, bucket, key)
+
+    await for_each(outdated_keys(), refresh)
 
 
 async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDetails | None:
@@ -41,7 +69,15 @@ async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDeta
     bucket, record = await x.services.metadata.object(listed_bucket.name, entry.key, version)
     if bucket is None or bucket.id != listed_bucket.id or record is None:
         return None
-    if (record.version, record.etag, record.modified) != (entry.version, entry.etag, entry.modified):
+    if x.services.objects._lists_cloud:  # the dates of a cloud's listing can be more or less precise
+        is_listed_state = describes(record, entry)
+    else:
+        is_listed_state = (record.version, record.etag, record.modified) == (
+            entry.version,
+            entry.etag,
+            entry.modified,
+        )
+    if not is_listed_state:
         return None
     attributes = record.properties.attributes
     tags = record.properties.tags

@@ -43,8 +43,8 @@ async def _refuse_purge(x: Exchange, key: str) -> None:
     """
     bucket = x.loaded_bucket
     folder = key.removesuffix("/") + "/"
-    list_versions = x.services.metadata.list_versions
-    below = await list_versions(bucket.id, prefix=folder, delimiter="", after=(key, ""), limit=1)
+    list_versions = x.services.objects.list_versions
+    below = await list_versions(bucket, prefix=folder, delimiter="", after=(key, ""), limit=1)
     if below.entries:
         raise _refused(FORCE_DELETE, "Delete each key in the folder, as `mc rm --recursive` does.")
     if VERSIONING in bucket.documents:

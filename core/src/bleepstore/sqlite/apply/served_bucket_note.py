@@ -7,9 +7,8 @@ import json
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata._served_bucket import RecordServedBucket
 from bleepstore.sqlite.apply.transaction import Transaction
+from bleepstore.sqlite.apply.usage_counters import SERVED_BUCKET_NOTE, SERVED_BUCKET_QUERY
 
-NOTE = "served_bucket"
-SERVED_BUCKET_QUERY = f"SELECT value FROM notes WHERE name = '{NOTE}'"
 # An idle server records its clock among the documents of IAM.
 _IS_USED = "SELECT 1 FROM buckets UNION ALL SELECT 1 FROM iam WHERE name != 'clock' LIMIT 1"
 
@@ -20,9 +19,9 @@ def record_served_bucket(transaction: Transaction, command: RecordServedBucket) 
     if _place(recorded) != _place(command.record) and db.execute(_IS_USED).fetchone():
         raise Refused(Reason.BUCKET_STATE)
     if command.record is None:
-        db.execute("DELETE FROM notes WHERE name = ?", (NOTE,))
+        db.execute("DELETE FROM notes WHERE name = ?", (SERVED_BUCKET_NOTE,))
     else:
-        db.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (NOTE, command.record))
+        db.execute("INSERT OR REPLACE INTO notes VALUES (?, ?)", (SERVED_BUCKET_NOTE, command.record))
 
 
 def _place(record: str | None) -> tuple[str, str] | None:

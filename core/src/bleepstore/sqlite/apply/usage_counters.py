@@ -19,6 +19,8 @@ from bleepstore.sqlite.rows import OVERHEAD, USAGE, usage_record, usage_values
 
 GAINING = 8
 """If more buckets than this have gains in ``state``, all gains are added to the rows in ``usage``."""
+SERVED_BUCKET_NOTE = "served_bucket"
+SERVED_BUCKET_QUERY = f"SELECT value FROM notes WHERE name = '{SERVED_BUCKET_NOTE}'"
 MAX_BUCKETS = 10_000
 """Maximum number of buckets whose quotas are cached."""
 MAX_ROWS = 2000
@@ -76,6 +78,13 @@ class UsageCounters:
             with_quota = self._limited[bucket] = tuple(used for used in counted if used.limited)
         return with_quota
 
+    def enforced(self, bucket: int) -> tuple[Usage, ...]:
+        """The :meth:`limited` usages that can refuse a write. A served cloud bucket lacks most rows."""
+        limited = self.limited(bucket)
+        if limited and self._connection.execute(SERVED_BUCKET_QUERY).fetchone():
+            return ()
+        return limited
+
     def counts_overhead(self, bucket: int) -> bool:
         """Whether the bucket has a quota that also counts overhead."""
         limited = self.limited(bucket)
@@ -87,7 +96,7 @@ class UsageCounters:
 
     def check(self, bucket: int, objects: int, size: int) -> None:
         """Check that ``objects`` and ``size`` more bytes fit the quotas. Raises Refused QUOTA_EXCEEDED."""
-        for used in self.limited(bucket):
+        for used in self.enforced(bucket):
             used.check(objects, size)
 
     def add(

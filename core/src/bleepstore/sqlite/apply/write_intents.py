@@ -113,7 +113,7 @@ def _check_quota(
 
     Returns the bytes that the write will add; 0 if there is no quota.
     """
-    limited = transaction.usage.limited(command.bucket)  # the bucket and its account, if they have quotas
+    limited = transaction.usage.enforced(command.bucket)  # the bucket and its account, if they have quotas
     if not limited:
         return 0
 

@@ -6,9 +6,12 @@ has columns, because writing and parsing a JSON object for each entry takes seve
 
 from __future__ import annotations
 
+from functools import partial
+
 from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import Call, CallSpec, Json
+from bleepstore.metadata import BucketRecord, Listing, ObjectEntry
 from bleepstore.metadata.columns import ObjectColumns
 
 MAX_ENTRIES = 10_000
@@ -21,9 +24,7 @@ async def list_folder(call: Call) -> Json:
     if scans := Scans.of(call.services.shared):
         await scans.require_complete(bucket)
     # An object with the key of the prefix, such as the marker of the folder, does not count.
-    page = await call.services.metadata.list_objects(
-        bucket.id, prefix=prefix, delimiter=call.query.get("delimiter", ""), after="", limit=limit + 1
-    )
+    page = await _first_entries(call, bucket, prefix, limit + 1)
     first = page.entries[0] if page.entries else ""
     has_marker = not isinstance(first, str) and first.key == prefix
     is_complete = not page.truncated and len(page.entries) - has_marker <= limit
@@ -37,6 +38,19 @@ async def list_folder(call: Call) -> Json:
     keys, sizes, etags, times = columns[:4] or ((), (), (), ())
     objects = {"key": keys, "size": sizes, "etag": etags, "modified_ms": times}
     return {"complete": is_complete, "folders": folders, "objects": objects}
+
+
+async def _first_entries(call: Call, bucket: BucketRecord, prefix: str, limit: int) -> Listing[ObjectEntry]:
+    """One full page. The pages of a served cloud bucket are shorter than ``limit``, so they are joined."""
+    delimiter = call.query.get("delimiter", "")
+    list_page = partial(call.services.objects.list_objects, bucket, prefix=prefix, delimiter=delimiter)
+    page = await list_page(after="", limit=limit)
+    while page.truncated and len(page.entries) < limit:
+        last = page.entries[-1]
+        after = last if isinstance(last, str) else last.key
+        following = await list_page(after=after, limit=limit - len(page.entries))
+        page = Listing(entries=[*page.entries, *following.entries], truncated=following.truncated)
+    return page
 
 
 CALLS = (

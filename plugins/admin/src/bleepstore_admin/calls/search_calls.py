@@ -6,10 +6,13 @@ nothing was found yet. So a search ends when its client has left, or its user ty
 
 from __future__ import annotations
 
+from functools import partial
+
 from bleepstore.admin.bucket_permissions import LIST_BUCKET
 from bleepstore.admin.readiness import Scans
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.metadata import Search
+from bleepstore.metadata.listing_search import search_listing
 from bleepstore.metadata.search import SearchOrder
 from bleepstore.objects.name_rules import MAX_KEY_BYTES
 
@@ -56,7 +59,10 @@ async def _search(call: Call, order: SearchOrder) -> Json:
         await scans.require_complete(bucket)
     metadata = call.services.metadata
     after = call.query.get("after", "")
-    if words:
+    store = call.services.objects
+    if store._lists_cloud:
+        found = await search_listing(partial(store.list_objects, bucket), search, words, after=after)
+    elif words:
         found = await metadata.search_words(bucket.id, search, words, after=after)
     else:
         found = await metadata.search(bucket.id, search, after=after)

@@ -92,6 +92,8 @@ def _alerts(nodes: Sequence[NodeStatus]) -> Json:
 
 
 async def _size(call: Call) -> tuple[int, int] | tuple[None, None]:
+    if call.services.objects._lists_cloud:
+        return None, None
     try:
         used = [await call.services.metadata.usage(account.id) for _, account in configured_accounts(call)]
     except (MetadataBusy, MetadataUnavailable):
@@ -128,32 +130,13 @@ async def _folder(call: Call) -> Json:
 
 
 def _cloud(call: Call) -> Json:
-    """The members ``cloud`` and ``not_served``, if the store serves an existing cloud bucket."""
-    scans = Scans.of(call.services.shared)
-    progress = None if scans is None else scans.progress()
-    if scans is None or progress is None:
+    """The member ``cloud``, if the store serves an existing cloud bucket."""
+    objects = call.services.objects
+    if not objects._lists_cloud:
         return {}
     from bleepstore.config.served_bucket import cloud_url
-    from bleepstore.monitoring.printed_commands import PrintedCommands
 
-    count, examples = scans.unserved()
-    rescan = PrintedCommands.of(call.services.settings).complete("`bleepstore rescan`")[1:-1]
-    last_scan = None
-    if progress.last_objects is not None:
-        last_scan = {
-            "began": _time(progress.last_began),
-            "ended": _time(progress.last_ended),
-            "objects": progress.last_objects,
-        }
-    return {
-        "cloud": {
-            "url": cloud_url(call.services.settings),
-            "read_only": call.services.objects.is_read_only,
-            "scan_progress": progress.listed,
-            "last_scan": last_scan,
-        },
-        "not_served": {"count": count, "examples": list(examples), "list_command": rescan},
-    }
+    return {"cloud": {"url": cloud_url(call.services.settings), "read_only": objects.is_read_only}}
 
 
 def _node(node: NodeStatus) -> Json:

@@ -10,6 +10,7 @@ from bleepstore.access import Account
 from bleepstore.admin_calls import AdminError, Call, CallSpec, Json, iso
 from bleepstore.auth.policies.public_buckets import is_public
 from bleepstore.metadata import BucketRecord, Usage
+from bleepstore.metadata._served_bucket import NO_QUOTAS
 from bleepstore.metadata.commands import SetQuota
 from bleepstore.metadata.hidden_buckets import SnapshotUsage, snapshots_by_bucket, snapshots_by_owner
 from bleepstore.turns import in_turns
@@ -51,7 +52,7 @@ async def list_accounts(call: Call) -> Json:
     """ListAccounts: the first account and those of auth.users. Data of IAM users belongs to the first one."""
     metadata, snapshots = call.services.metadata, await snapshots_by_owner(call.services.metadata)
     accounts = [
-        _account(key, account, await metadata.usage(account.id), snapshots[account.id])
+        _account(call, key, account, await metadata.usage(account.id), snapshots[account.id])
         for key, account in configured_accounts(call)
     ]
     return {"accounts": accounts}
@@ -59,7 +60,7 @@ async def list_accounts(call: Call) -> Json:
 
 async def set_bucket_quota(call: Call) -> Json:
     bucket = await call.bucket()
-    await _set_quota(call, f"bucket {bucket.name}", bucket=bucket.id)
+    await _set_quota(call, f"bucket {bucket.name}", bucket.owner, bucket.id)
     return await get_bucket(call)
 
 
@@ -69,17 +70,23 @@ async def set_account_quota(call: Call) -> Json:
     found = next(((key, one) for key, one in configured_accounts(call) if wanted in (key, one.id)), None)
     if found is None:
         raise AdminError("NoSuchAccount")
-    await _set_quota(call, f"account {found[0]}", owner=found[1].id)
+    await _set_quota(call, f"account {found[0]}", found[1].id)
     owner, snapshots = found[1].id, await snapshots_by_owner(call.services.metadata)
-    return _account(*found, await call.services.metadata.usage(owner), snapshots[owner])
+    return _account(call, *found, await call.services.metadata.usage(owner), snapshots[owner])
 
 
-async def _set_quota(call: Call, of: str, **holder: Any) -> None:
-    """Check and store the quota in the body. Raises AdminError InvalidArgument."""
+async def _set_quota(call: Call, of: str, owner: str, bucket: int = 0) -> None:
+    """Check and store the quota in the body. Raises AdminError InvalidArgument, NotImplemented."""
     for name, value in call.content.items():
         if value is not None and (type(value) is not int or not 0 <= value <= LARGEST):
             raise AdminError("InvalidArgument", f"{name} must be null or a whole number up to {LARGEST}.")
     services = call.services
+    if services.objects._lists_cloud:
+        # One limit of an existing quota can be removed while the other stays.
+        stored = await services.metadata.usage(owner, bucket)
+        if any(value not in (None, getattr(stored, name)) for name, value in call.content.items()):
+            raise AdminError("NotImplemented", f"The quota was not set: {NO_QUOTAS}.")
+    holder: dict[str, Any] = {"bucket": bucket} if bucket else {"owner": owner}
     await services.metadata.apply(SetQuota(**services.stamp(), **holder, **call.content))
     log.info("%s set the quota of %s: %s", call.caller, of, call.content)
 
@@ -99,21 +106,24 @@ async def _bucket(call: Call, bucket: BucketRecord, used: Usage, snapshots: Snap
         "owner": bucket.owner,
         "created": iso(bucket.created),
         "public": await is_public(call.services, bucket),
-        **_usage(used, snapshots),
+        **_usage(call, used, snapshots),
     }
 
 
-def _account(access_key: str, account: Account, used: Usage, snapshots: SnapshotUsage) -> Json:
+def _account(call: Call, access_key: str, account: Account, used: Usage, snapshots: SnapshotUsage) -> Json:
     return {
         "access_key": access_key,
         "id": account.id,
         "name": account.display_name,
-        **_usage(used, snapshots),
+        **_usage(call, used, snapshots),
     }
 
 
-def _usage(used: Usage, snapshots: SnapshotUsage) -> Json:
-    return {name: getattr(used, name) for name in USAGE} | vars(snapshots)
+def _usage(call: Call, used: Usage, snapshots: SnapshotUsage) -> Json:
+    usage = {name: getattr(used, name) for name in USAGE} | vars(snapshots)
+    if call.services.objects._lists_cloud:  # only some objects of a served bucket have a row
+        usage |= {"objects": None, "bytes": None}
+    return usage
 
 
 CALLS = (

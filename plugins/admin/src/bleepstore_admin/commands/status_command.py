@@ -7,10 +7,8 @@ from argparse import ArgumentParser, Namespace
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from datetime import datetime
 from functools import partial
 
-from bleepstore._time_units import seconds_in_words
 from bleepstore.cli.chosen_server import StoreNotServed
 from bleepstore.cli.options import admin_client, completed_by_options
 from bleepstore.cli.output import Json, Shown, add_options, facts, print_shown, styled, table
@@ -138,7 +136,7 @@ def _show(status: Json) -> Iterator[Shown]:
         rows[1:] = [("folder", f"{printable(folder['path'])}, {mode}"), ("free space", _free(folder))]
     if cloud := status.get("cloud"):
         mode = "read-only" if cloud["read_only"] else "writable"
-        rows += [("cloud", f"{printable(cloud['url'])}, {mode}"), ("scan", _scan(cloud))]
+        rows.append(("cloud", f"{printable(cloud['url'])}, {mode}"))
     yield ""
     yield facts([*protection_rows(status), *rows])
     if folder and (warning := folder.get("warning")):
@@ -151,16 +149,6 @@ def _show(status: Json) -> Iterator[Shown]:
         yield from _large_zones(nodes)
         yield from _third_copy(status)
     yield from node_disk_table(nodes) if is_cluster else disk_table(nodes[0].get("disks", ()))
-
-
-def _scan(cloud: Json) -> str:
-    progress = counted(cloud["scan_progress"], "object")
-    last = cloud["last_scan"]
-    if last is None:
-        return f"the first is running: {progress} so far"
-    age = max(time.time() - datetime.fromisoformat(last["began"]).timestamp(), 0)
-    text = f"{counted(last['objects'], 'object')} as of {seconds_in_words(age)} ago"
-    return f"{text}; the next has reached {progress}" if cloud["scan_progress"] else text
 
 
 def _suggestion(nodes: list[Json]) -> Iterator[Shown]:
@@ -199,9 +187,8 @@ def _not_served(status: Json, complete: Callable[[str], str], *, shows_all: bool
     """The names in a served folder that cannot be buckets or keys. They are not a problem."""
     if count := status.get("not_served", {}).get("count"):
         shown = status["not_served"]["examples"][: None if shows_all else SHOWN]
-        place = "cloud bucket" if "cloud" in status else "folder"
         yield ""
-        yield f"Not served: {counted(count, 'name')} in the {place}."
+        yield f"Not served: {counted(count, 'name')} in the folder."
         yield from (f"  {case}" for case in shown)
         if count > len(shown):
             yield complete("  `bleepstore rescan` lists them all.")

@@ -52,16 +52,23 @@ def _snapshot_cells(bucket: Json) -> tuple[str, ...]:
 
 def cells(holder: Json) -> Iterator[Shown]:
     """Usage and quota of a bucket or an account, for the columns of HEAD."""
-    yield f"{holder['objects']:,}"
-    yield format_bytes(holder["bytes"])
+    is_known = holder["objects"] is not None  # a served cloud bucket is not counted
+    yield f"{holder['objects']:,}" if is_known else "unknown"
+    yield format_bytes(holder["bytes"]) if is_known else "unknown"
     yield format_bytes(holder["part_bytes"])
-    quotas = [
-        (holder["bytes"] + holder["part_bytes"], holder["max_bytes"], format_bytes),
-        (holder["objects"], holder["max_objects"], objects),
-    ]
-    given = [(used, limit, text) for used, limit, text in quotas if limit is not None]
-    yield ", ".join(text(limit) for _, limit, text in given) or "-"
-    yield bar(*max(((used, limit) for used, limit, _ in given), key=_share)) if given else ""
+    limits = [(holder["max_bytes"], format_bytes), (holder["max_objects"], objects)]
+    quota = ", ".join(text(limit) for limit, text in limits if limit is not None)
+    yield quota or "-"
+    if not quota:
+        yield ""
+    elif not is_known:
+        yield "not enforced"
+    else:
+        shares = [
+            (holder["bytes"] + holder["part_bytes"], holder["max_bytes"]),
+            (holder["objects"], holder["max_objects"]),
+        ]
+        yield bar(*max((share for share in shares if share[1] is not None), key=_share))
 
 
 def objects(count: int) -> str:

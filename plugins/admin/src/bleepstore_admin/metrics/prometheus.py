@@ -51,6 +51,8 @@ BUCKET_GAUGES = {
     "max_objects": "Quota of a bucket in objects.",
     "max_bytes": "Quota of a bucket in bytes.",
 }
+UPLOAD_GAUGES = ("parts", "part_bytes")
+"""A served cloud bucket has only these, because its usage is unknown and it enforces no quotas."""
 SNAPSHOT_GAUGES = {
     "snapshots": "Snapshots of a bucket.",
     "snapshot_objects": "Objects in all snapshots of a bucket.",
@@ -77,7 +79,7 @@ async def metrics_page(services: Services, accept: str) -> tuple[bytes, str]:
         *_requests(totals),
         *_filtered_requests(filtered),
         DAMAGED_READS.family(services),
-        *_usage(buckets),
+        *_usage(services, buckets),
         *await _snapshots(services, [bucket for bucket, _ in buckets]),
         *await _measures("metadata", services.metadata),
         *storage,
@@ -169,8 +171,10 @@ def _problems(nodes: Sequence[NodeStatus]) -> MetricFamily:
     return _gauge("problems", text, ["kind", "severity", "node"], samples)
 
 
-def _usage(buckets: Sequence[tuple[BucketRecord, Usage]]) -> Iterator[MetricFamily]:
+def _usage(services: Services, buckets: Sequence[tuple[BucketRecord, Usage]]) -> Iterator[MetricFamily]:
     for field, text in BUCKET_GAUGES.items():
+        if services.objects._lists_cloud and field not in UPLOAD_GAUGES:
+            continue
         samples = [([bucket.name], getattr(used, field)) for bucket, used in buckets]
         yield _gauge(f"bucket_{field}", text, ["bucket"], [one for one in samples if one[1] is not None])
 

@@ -382,7 +382,7 @@ class NewStore:
         """What to do about the changes that the original has made in its backend since the backup."""
         if self.objects is not None or self.serves_folder:
             return []
-        if served_bucket_options(self.database):  # its server scans the cloud
+        if served_bucket_options(self.database):  # its server asks the cloud for each request
             return []
 
         backend = self.settings.storage.backend
@@ -487,7 +487,7 @@ async def restore(options: Namespace, folder: Path, new: NewStore) -> int:
 
         document = {
             "directory": str(new.directory),
-            **contents._asdict(),
+            **contents.document(),
             "intact": is_intact,
             "unused_files": unused.files,
         }

@@ -101,7 +101,9 @@ def find_removal(earlier: Path, new: Path) -> Removal:
         loses_many_objects = removed.objects * LOSS_DIVISOR > before.objects
         loses_many_bytes = removed.bytes * LOSS_DIVISOR > before.bytes
         if loses_many_objects or loses_many_bytes:
-            return Removal(removed, f"That is more than a tenth of the previous backup ({before}).")
+            return Removal(
+                removed, f"That is more than a tenth of the previous backup ({Contents(*before)})."
+            )
         return Removal(removed)
 
     # This is reached only if unless_damaged() has suppressed an error.

@@ -49,7 +49,7 @@ from bleepstore.terminal import (
     print_outcome,
 )
 
-from bleepstore_backup.folder import Contents, check_owner, failures, places_of
+from bleepstore_backup.folder import check_owner, failures, places_of
 from bleepstore_backup.interrupts import run_interruptibly
 from bleepstore_backup.restorable_copy import damage_behind, damage_remedy
 from bleepstore_backup.saving.destination import Destination, only_metadata, place_of, place_warnings
@@ -265,7 +265,7 @@ def _print_outcome(
     destination: Destination,
     remarks: list[str],
 ) -> None:
-    contents = str(Contents(point.objects, point.object_bytes))
+    contents = str(point.contents)
     if point.metadata_only:
         contents += ", metadata only"
     sent = "the store has not changed" if run.is_unchanged else f"{format_bytes(files.sent_bytes)} sent"
@@ -274,8 +274,7 @@ def _print_outcome(
     document = {
         "url": files.url,
         "number": point.number,
-        "objects": point.objects,
-        "bytes": point.object_bytes,
+        **point.contents.document(),
         "sent_bytes": files.sent_bytes,
         "unchanged": run.is_unchanged,
         "intact": not _failure_of(run, point),

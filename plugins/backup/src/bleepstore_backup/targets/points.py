@@ -30,6 +30,7 @@ from typing import NamedTuple
 
 from bleepstore.storage import BlobMissing, Damaged
 
+from bleepstore_backup.folder import Contents, ServedContents
 from bleepstore_backup.targets.encryption import LaterFormat, OtherKey
 from bleepstore_backup.targets.files import (
     BASES,
@@ -112,6 +113,11 @@ class Point:
     """The id of the target. Points of release 0.5 lack it."""
     strays: Mapping[str, int] = field(default_factory=dict)
     """The sizes of stray files with later numbers, by name. Later runs must not take them for points."""
+
+    @property
+    def contents(self) -> Contents:
+        kind = ServedContents if self.serves_bucket else Contents
+        return kind(self.objects, self.object_bytes)
 
     @property
     def file(self) -> str:

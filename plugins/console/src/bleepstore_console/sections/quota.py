@@ -30,6 +30,8 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     if not store.is_bleepstore:
         return PresentValue("unknown", "Unknown", ["The S3 API does not report quotas."])
     usage = await read(client, bucket)
+    if usage["objects"] is None:
+        return await _describe_unenforced(client, usage)
     notes = [f"The bucket holds {format_bytes(usage['bytes'])} in {counted(usage['objects'], 'object')}."]
     warnings = ["The quota of the bucket is used up."] if _is_used_up(usage) else []
     if usage["max_bytes"] is not None:
@@ -48,6 +50,17 @@ async def describe(client: Client, bucket: str, store: StoreFacts) -> PresentVal
     return PresentValue("on", _limits(usage), notes, warnings)
 
 
+async def _describe_unenforced(client: Client, usage: dict[str, Any]) -> PresentValue:
+    notes = ["The usage of a served cloud bucket is unknown, so it cannot have quotas."]
+    warnings = []
+    if _limits(usage):
+        warnings.append(f"The quota of {_limits(usage)} is not enforced.")
+    account = await or_unknown(_account(client, usage["owner"]))
+    if account is not None and _limits(account):
+        warnings.append(f"The account's quota of {_limits(account)} is not enforced.")
+    return PresentValue("off", "Not enforced" if warnings else "Not available", notes, warnings)
+
+
 async def _account(client: Client, owner: str) -> dict[str, Any] | None:
     accounts = (await client.admin("GET", "accounts"))["accounts"]
     return next((account for account in accounts if account["id"] == owner), None)
@@ -63,6 +76,8 @@ def _limits(usage: dict[str, Any]) -> str:
 
 
 def _is_used_up(usage: dict[str, Any]) -> bool:
+    if usage["objects"] is None:
+        return False
     used = {"max_bytes": usage["bytes"] + usage["part_bytes"], "max_objects": usage["objects"]}
     return any(usage[limit] is not None and amount >= usage[limit] for limit, amount in used.items())
 

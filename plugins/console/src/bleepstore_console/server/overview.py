@@ -62,8 +62,8 @@ async def show(visitor: Visitor) -> Response:
         protection=protection_of(status, node),
         is_empty=bool(status) and status["protection"]["empty"],
         not_served=status.get("not_served"),
-        served_place="cloud bucket" if "cloud" in status else "folder",
-        knows_usage=bool(buckets) or await _may_list_usage(visitor),
+        has_no_buckets=not used and await _may_list_usage(visitor),
+        has_unknown_usage=len(buckets) < len(used),
         bucket_sizes=buckets,
         largest=[bucket for bucket in buckets[:MAX_BUCKETS] if bucket.size],
         may_create=await may_create(visitor),
@@ -91,7 +91,12 @@ def _verdict(status: Mapping[str, Any], *, needs_attention: bool) -> Verdict:
 
 
 def _by_size(used: Mapping[str, Mapping[str, Any]]) -> Sequence[BucketSize]:
-    sizes = (BucketSize(name, one["objects"], one["bytes"] + one["part_bytes"]) for name, one in used.items())
+    """The buckets whose usage is known. That of a served cloud bucket is not."""
+    sizes = (
+        BucketSize(name, one["objects"], one["bytes"] + one["part_bytes"])
+        for name, one in used.items()
+        if one["objects"] is not None
+    )
     return sorted(sizes, key=lambda bucket: -bucket.size)
 
 

@@ -12,11 +12,13 @@ from bleepstore.s3.bucket.identified_configurations import check_filter
 from bleepstore.xml.object_filter import ObjectFilter
 from bleepstore.xml.shapes import AnalyticsConfiguration
 
-from bleepstore_features.analytics.export import export_key
+from bleepstore_features.analytics.export import NOT_COUNTED, export_key
 from bleepstore_features.shared.author_permissions import Author, check_destination
 
 
 async def check(x: Exchange, requested: AnalyticsConfiguration) -> None:
+    if x.services.objects._lists_cloud:
+        raise S3Error("NotImplemented", f"Storage class analyses are not available, because {NOT_COUNTED}.")
     author = Author(x)
     check_filter(requested.filter)
     assert requested.storage_class_analysis is not None

@@ -57,6 +57,7 @@ MAX_DAYS = 1000
 """The file has the rows of this many days."""
 MAX_FILE_BYTES = 16 * 1024 * 1024
 """A larger file was not written by this module, and is replaced."""
+NOT_COUNTED = "this server serves a cloud bucket, and does not know the ages and classes of all its objects"
 PAGE = 1000
 
 
@@ -132,6 +133,10 @@ async def write_exports(
 ) -> Sequence[Export]:
     """Read the bucket once, and write all files. An export that fails has a ``problem``."""
     exports = [Export(id=one.id, destination=one.destination, key=one.key) for one in analyses]
+    if services.objects._lists_cloud:
+        for export in exports:
+            export.problem = f"{NOT_COUNTED}: delete the analytics configuration"
+        return exports
     destinations: dict[str, BucketRecord] = {}
     caller = ServiceCaller(bucket.name, bucket.owner)
     try:

@@ -15,6 +15,7 @@ from bleepstore.auth.policy_terms import ARN
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.commands import DeleteObject
+from bleepstore.objects.current_rows import is_listed
 
 from bleepstore_features.inventory.configuration import Inventory
 from bleepstore_features.inventory.files import EXTENSIONS, DataFile, schema
@@ -96,7 +97,7 @@ class ReportObjects:
         while True:
             at = datetime.fromtimestamp(started // 1000, UTC)
             manifest = self._dated(at, "manifest.json")
-            if (await self._services.metadata.object(self._destination.name, manifest))[1] is None:
+            if not await is_listed(self._services.objects, self._destination, manifest):
                 return at
             started += step
 

@@ -31,13 +31,15 @@ from time import monotonic
 from bleepstore._time_units import HOUR, MINUTE
 from bleepstore.exchange import Services
 from bleepstore.interprocess.system import environment_without_secrets, start_module
-from bleepstore.metadata import BucketRecord, Listing, ObjectEntry, VersionEntry
+from bleepstore.metadata import BucketRecord, Listing, ObjectEntry, ObjectRecord, VersionEntry
 from bleepstore.metadata.arrivals import age_start
 from bleepstore.metadata.lifecycle_rules import LIFECYCLE
 from bleepstore.metadata.version_copy import COLUMNS, CREATE
 from bleepstore.metadata.version_ids import place_id
+from bleepstore.objects.current_rows import current_row, describes, is_listed
 from bleepstore.storage.disk_files import lock_folder
 from bleepstore.turns import shielded
+from bleepstore.upkeep.store_listing import all_objects
 
 from bleepstore_features.inventory.configuration import NEEDS_PYARROW, Inventory, can_write
 from bleepstore_features.inventory.files import DataFile, ReportSpec, columns_of
@@ -51,6 +53,7 @@ VERSIONS = "versions.db"
 ROW_BYTES = 300
 """Disk space that a version needs in temporary files, at most, unless its key is very long."""
 VERSIONS_PER_PAGE = 1000
+ENCRYPTION_FIELDS = frozenset({"EncryptionStatus", "BucketKeyStatus"})
 VARIABLES = (
     *("LANG", "LC_ALL", "LC_CTYPE", "PYTHONUTF8"),  # it must encode paths as the server does
     *("TMPDIR", "SQLITE_TMPDIR"),
@@ -93,13 +96,14 @@ async def write_report(
     destination = await services.metadata.bucket(inventory.destination)
     if destination is None:
         raise ReportFailed(f"the destination bucket {inventory.destination} does not exist")
-    await _check_space(services, bucket)
+    used = await services.metadata.usage(bucket.owner, bucket.id)
+    _check_space(services, 0 if services.objects._lists_cloud else used.objects)
     objects = ReportObjects(services, bucket, destination, inventory)
     try:
         await objects.authorize()
         with _temporary_folder(services.directory) as folder:
             columns = columns_of(inventory.fields, older=inventory.older)
-            await _copy_versions(services, bucket, folder / VERSIONS, inventory.prefix, older=inventory.older)
+            await _copy_versions(services, bucket, folder / VERSIONS, inventory)
             files = await _format(services, bucket, inventory, folder, columns)
             data = await objects.put_data([(folder / file.name, file) for file in files])
             manifest = await objects.put_manifest(bucket.name, inventory.format, columns, data, started, step)
@@ -117,18 +121,17 @@ async def write_report(
     )
 
 
-async def _check_space(services: Services, bucket: BucketRecord) -> None:
+def _check_space(services: Services, versions: int) -> None:
     """Check that temporary files cannot fill the disk and make other writes fail. Raises ReportFailed."""
     if services.directory is None:
         return
-    used = await services.metadata.usage(bucket.owner, bucket.id)
-    needed = used.objects * ROW_BYTES
+    needed = versions * ROW_BYTES
     if shutil.disk_usage(services.directory).free < 2 * needed:
         raise ReportFailed(f"{services.directory} needs {2 * needed // 1_000_000:,} MB of free disk space")
 
 
 async def last_report(services: Services, bucket: BucketRecord, inventory: Inventory) -> str | None:
-    """The key of the manifest of the last complete report in the destination."""
+    """The key of the manifest of the last complete report in the destination. Raises StorageFault."""
     destination = await services.metadata.bucket(inventory.destination)
     if destination is None:
         return None
@@ -136,8 +139,8 @@ async def last_report(services: Services, bucket: BucketRecord, inventory: Inven
     after = ""
     reports = list[str]()
     while True:
-        page = await services.metadata.list_objects(
-            destination.id, prefix=folder, delimiter="/", after=after, limit=PAGE
+        page = await services.objects.list_objects(
+            destination, prefix=folder, delimiter="/", after=after, limit=PAGE
         )
         reports += [entry for entry in page.entries if isinstance(entry, str) and entry.endswith("Z/")]
         if not page.truncated:
@@ -145,7 +148,7 @@ async def last_report(services: Services, bucket: BucketRecord, inventory: Inven
         last = page.entries[-1]
         after = last if isinstance(last, str) else last.key
     for dated in reversed(reports):
-        if (await services.metadata.object(destination.name, f"{dated}manifest.checksum"))[1] is not None:
+        if await is_listed(services.objects, destination, f"{dated}manifest.checksum"):
             return f"{dated}manifest.json"
     return None
 
@@ -229,24 +232,47 @@ def _locked(folder: Path) -> Iterator[None]:
             folder.rmdir()
 
 
-async def _copy_versions(
-    services: Services, bucket: BucketRecord, file: Path, prefix: str, *, older: bool
-) -> None:
-    """Copy the versions of keys with ``prefix`` to an SQLite file (:mod:`bleepstore.metadata.version_copy`).
-
-    With ``older``, the copy includes older versions and delete markers.
-    """
-    if await services.metadata.copy_versions(bucket.id, file, prefix=prefix, older=older):
+async def _copy_versions(services: Services, bucket: BucketRecord, file: Path, inventory: Inventory) -> None:
+    """Copy the versions of an inventory to an SQLite file (:mod:`bleepstore.metadata.version_copy`)."""
+    prefix = inventory.prefix
+    if services.objects._lists_cloud:
+        pages = _cloud_rows(services, bucket, inventory)
+    elif await services.metadata.copy_versions(bucket.id, file, prefix=prefix, older=inventory.older):
         return
+    else:
+        pages = _listed_rows(services, bucket, prefix, older=inventory.older)
     database = await asyncio.to_thread(sqlite3.connect, file, check_same_thread=False)
     try:
         await asyncio.to_thread(database.execute, CREATE)
         insert = f"INSERT INTO versions VALUES ({', '.join('?' * len(COLUMNS))})"  # noqa: S608 - no values
-        async for page in _listed_rows(services, bucket, prefix, older=older):
+        async for page in pages:
             await asyncio.to_thread(database.executemany, insert, page)
         await asyncio.to_thread(database.commit)
     finally:
         await asyncio.to_thread(database.close)
+
+
+async def _cloud_rows(
+    services: Services, bucket: BucketRecord, inventory: Inventory
+) -> AsyncIterator[list[Sequence[object]]]:
+    """Rows of the table for copied versions, from a served bucket. Raises ReportFailed, StorageFault."""
+    shows_encryption = not ENCRYPTION_FIELDS.isdisjoint(inventory.fields)
+    page: list[Sequence[object]] = []
+    count = 0
+    async for entry in all_objects(services, bucket, prefix=inventory.prefix):
+        if shows_encryption:  # the cloud's listing lacks it
+            record = await current_row(services.objects, bucket, entry.key)
+        else:
+            _, record = await services.metadata.object(bucket.name, entry.key)
+        if record is not None and not describes(record, entry):
+            record = None  # its ACL and tags belong to other bytes
+        page.append((*_listed_row(entry, record), entry.modified))
+        if len(page) == VERSIONS_PER_PAGE:
+            count += len(page)
+            _check_space(services, count)  # the number of objects is not known in advance
+            yield page
+            page = []
+    yield page
 
 
 async def _listed_rows(
@@ -282,13 +308,19 @@ async def _age_start(services: Services, bucket: BucketRecord, entry: ObjectEntr
     return entry.modified if record is None else age_start(record)
 
 
-def _listed_row(entry: ObjectEntry | VersionEntry) -> Sequence[object]:
+def _listed_row(entry: ObjectEntry | VersionEntry, record: ObjectRecord | None = None) -> Sequence[object]:
     seq, latest, marker = (
         (entry.seq, entry.is_latest, entry.marker) if isinstance(entry, VersionEntry) else (0, True, False)
     )
     described = (entry.size, entry.etag, entry.modified, entry.owner, entry.storage_class)
+    acl = None if record is None else record.properties.acl
+    tags = None if record is None else record.properties.tags
+    encryption = None if record is None else record.attributes.encryption
+    lock = (None, None, None)
     return (
         *(entry.key.encode(), seq, entry.version, latest, marker),
         *described,
-        *(entry.checksum_algorithm, *[None] * 7),
+        *(entry.checksum_algorithm, acl, tags),
+        *lock,
+        *((None, None) if encryption is None else (encryption.algorithm, encryption.bucket_key)),
     )

@@ -13,7 +13,7 @@ from typing import Protocol, cast
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, MetadataDamaged, Refused
+from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord, Refused
 from bleepstore.metadata.job_commands import ChangeJob
 from bleepstore.metadata.job_records import PREPARING, UPLOADED, JobTask
 from bleepstore.metadata.version_ids import NULL_VERSION
@@ -32,7 +32,7 @@ _NOTE = "listed up to seq "
 class _ServedObjects(Protocol):
     """The objects of a served folder or bucket."""
 
-    async def refresh(self, bucket: BucketRecord, key: str, row: None) -> bool: ...
+    async def refresh(self, bucket: BucketRecord, key: str, row: ObjectRecord | None) -> bool: ...
 
 
 def skips_changes(request: CreateJobRequest) -> bool:
@@ -70,8 +70,9 @@ async def _discovered_seq(services: Services, task: NewTask) -> int:
     with suppress(S3Error, StorageFault, Refused, MetadataDamaged):  # the task's request reports them
         key = stored_key(services.dialect, task.key)
         bucket, record = await services.metadata.object(task.bucket, key)
-        if bucket is not None and record is None:
-            await cast(_ServedObjects, services.objects).refresh(bucket, key, None)
+        # No scan updates the rows of a served bucket, so an earlier change would look like a later one.
+        if bucket is not None and (record is None or services.objects._lists_cloud):
+            await cast(_ServedObjects, services.objects).refresh(bucket, key, record)
             _, record = await services.metadata.object(task.bucket, key)
     return 0 if record is None else record.seq
 

@@ -12,16 +12,18 @@ from contextlib import suppress
 
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Encryption, MetadataDamaged, ObjectEntry, ObjectRecord
+from bleepstore.metadata import BucketRecord, Encryption, Listing, MetadataDamaged, ObjectEntry, ObjectRecord
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_C, SSE_KMS, SSE_S3
 from bleepstore.metadata.replication import REPLICATION
 from bleepstore.metadata.replication_rules import read_rules
+from bleepstore.objects.current_rows import row_of_listed
 from bleepstore.s3.tags import tag_pairs
+from bleepstore.storage import StorageFault, Unavailable
 from bleepstore.xml import job_shapes as shapes
 
 from bleepstore_features.jobs.creator_requests import CreatorRequests, S3Request
-from bleepstore_features.jobs.errors import failing_job
-from bleepstore_features.jobs.manifest_objects import NewTask
+from bleepstore_features.jobs.errors import JobFailed, failing_job
+from bleepstore_features.jobs.manifest_objects import INVALID, NewTask
 from bleepstore_features.jobs.values import bucket_of, time_of
 
 PAGE = 250
@@ -54,21 +56,34 @@ class ManifestGenerator:
             is_truncated = True
             while is_truncated:
                 bucket = await self._listed_bucket(services, requests, prefix)
-                page = await services.metadata.list_objects(
-                    bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
-                )
+                page = await self._page(services, bucket, prefix, after)
                 for entry in page.entries:
                     assert isinstance(entry, ObjectEntry)
                     after = entry.key
                     try:
                         is_match = entry.key.startswith(prefix) and await self._matches(
-                            services, requests, entry
+                            services, requests, bucket, entry
                         )
-                    except MetadataDamaged:
+                    except Unavailable:
+                        raise  # the job tries again
+                    except (MetadataDamaged, StorageFault):
                         is_match = True  # its task fails, so the report names it
                     yield NewTask(self.bucket, entry.key) if is_match else None
                 is_truncated = page.truncated
                 yield None
+
+    async def _page(
+        self, services: Services, bucket: BucketRecord, prefix: str, after: str
+    ) -> Listing[ObjectEntry]:
+        """Raises JobFailed if a cloud refuses the listing, and errors that are temporary."""
+        try:
+            return await services.objects.list_objects(
+                bucket, prefix=prefix, delimiter="", after=after, limit=PAGE
+            )
+        except Unavailable:
+            raise
+        except StorageFault as fault:
+            raise JobFailed(INVALID, f"The bucket {self.bucket} cannot be listed: {fault}") from fault
 
     def _prefixes(self) -> list[str]:
         """The prefixes in their order, without those that another one contains."""
@@ -91,15 +106,23 @@ class ManifestGenerator:
             raise S3Error("SlowDown")  # the bucket has changed during the check
         return bucket
 
-    async def _matches(self, services: Services, requests: CreatorRequests, entry: ObjectEntry) -> bool:
+    async def _matches(
+        self, services: Services, requests: CreatorRequests, bucket: BucketRecord, entry: ObjectEntry
+    ) -> bool:
         """Whether an object matches the filter.
 
-        A listing checks only keys, so the record decides about a match again. Raises MetadataDamaged.
+        A listing checks only keys, so the record decides about a match again. Raises MetadataDamaged,
+        and StorageFault in a served bucket.
         """
         with suppress(TypeError):  # a damaged value
             if not self._matches_entry(entry, entry.storage_class):
                 return False
-        _, record = await services.metadata.object(self.bucket, entry.key)
+        if self._tags and services.objects._lists_cloud:
+            _, stored = await services.metadata.object(self.bucket, entry.key)
+            if stored is None:
+                return False  # only rows have tags, so the cloud is not asked
+        # The task needs the row, whose seq shows whether the object changes before the task runs.
+        record = await row_of_listed(services.objects, bucket, entry.key)
         if record is None:
             return False
         self.highest_seq = max(self.highest_seq, record.seq)

@@ -29,6 +29,8 @@ MAX_ENDED_BYTES = 64 * MIB
 
 
 async def account_limit(services: Services, owner: str) -> int:
+    if services.objects._lists_cloud:  # a served bucket enforces no quotas
+        return MAX_BYTES
     quota = (await services.metadata.usage(owner)).max_bytes
     return MAX_BYTES if quota is None else min(max(quota, MIN_BYTES), MAX_BYTES)
 

@@ -25,6 +25,7 @@ from bleepstore.metadata.lifecycle_rules import (
     next_midnight,
 )
 from bleepstore.metadata.version_ids import VERSIONING
+from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.name_rules import stored_key
 from bleepstore.terminal import counted, format_time
 from bleepstore.turns import next_turn
@@ -56,6 +57,9 @@ async def list_due(call: Call) -> Json:
     rules = await _rules(call, bucket)
     if call.number("disabled", 0, minimum=0, maximum=1):
         rules = Rules(rules.all + rules.disabled, day=rules.day)
+    expires_objects = any(rule.days is not None or rule.date is not None for rule in rules.all)
+    if expires_objects and call.services.objects._lists_cloud:
+        raise AdminError("NotImplemented", "No rule can expire the objects of a served cloud bucket.")
     until = next_midnight(call.services.clock(), rules.day) + (days - 1) * rules.day
     pause = await lifecycle_pause(call.services)
     expirations = list[Json]()
@@ -86,6 +90,8 @@ async def explain_object(call: Call) -> Json:
     rules = await _rules(call, bucket)
     pause = await lifecycle_pause(call.services)
     explain_rule = partial(explain, is_paused=pause is not None, day=rules.day)
+    if key and call.services.objects._lists_cloud:
+        await current_row(call.services.objects, bucket, key)  # the object may have no row yet
     versions: list[Json] = []
     everything = Rules([ParsedLifecycleRule("")])
     async for row, version in aged_versions(call.services.metadata, bucket, everything, prefix=key):

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from bleepstore.admin_calls import Json, iso
+from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
 from bleepstore.signed_apis import Iam, admin_call
 
 from bleepstore_minio_compat.admin.admin_call import AdminCall, Request
 from bleepstore_minio_compat.admin.minio_errors import ignored
+
+UNKNOWN_USAGE = "The usage of a served cloud bucket is unknown. `mc du` counts its objects."
 
 
 async def server_info(request: Request, iam: Iam) -> Json:
@@ -22,9 +25,7 @@ async def server_info(request: Request, iam: Iam) -> Json:
     return {
         "mode": "online",
         "deploymentID": server["metadata"]["store"],
-        "buckets": {"count": len(buckets)},
-        "objects": {"count": status["objects"] or 0},
-        "usage": {"size": status["bytes"] or 0},
+        **_totals(status, buckets),
         "backend": {
             "backendType": "Erasure",
             "onlineDisks": states.count("ok"),
@@ -33,6 +34,17 @@ async def server_info(request: Request, iam: Iam) -> Json:
             "totalDrivesPerSet": [len(states)],
         },
         "servers": servers,
+    }
+
+
+def _totals(status: Json, buckets: list[Json]) -> Json:
+    if "cloud" in status:
+        # With a number of buckets, mc would print the unknown usage as 0 bytes in 0 objects.
+        return {name: {"error": UNKNOWN_USAGE} for name in ("buckets", "objects", "usage")}
+    return {
+        "buckets": {"count": len(buckets)},
+        "objects": {"count": status["objects"] or 0},
+        "usage": {"size": status["bytes"] or 0},
     }
 
 
@@ -77,6 +89,8 @@ def _drive(endpoint: str, size: int, free: int, *, is_online: bool) -> Json:
 async def data_usage(request: Request, iam: Iam) -> Json:
     """The usage that ``mc stat`` shows for a bucket."""
     buckets = await _buckets(request.x)
+    if any(bucket["objects"] is None for bucket in buckets):
+        raise S3Error("NotImplemented", UNKNOWN_USAGE)
     return {
         "lastUpdate": iso(request.x.now),
         "bucketsCount": len(buckets),

@@ -7,6 +7,7 @@ from xml.etree.ElementTree import ParseError
 
 from bleepstore.exchange import Services
 from bleepstore.imports import SourceBucket, Translation
+from bleepstore.metadata._served_bucket import NO_QUOTAS
 from bleepstore.metadata.commands import SetQuota
 from defusedxml.ElementTree import fromstring
 
@@ -111,6 +112,9 @@ class SourceSettings:
 
     async def _set_quota(self, services: Services | None) -> None:
         if self._max_bytes is None:
+            return
+        if services is not None and services.objects._lists_cloud:
+            self._report.add_omission(self._name, ["quota"], NO_QUOTAS, is_fault=True)
             return
         bucket = None if services is None else await services.metadata.bucket(self._name)
         if services is None or bucket is None:

@@ -182,7 +182,7 @@ class Restore:
         start = self._start_command()
         take_over = self._command("backup", "--take-over")
         print_outcome(
-            {"directory": str(new.directory), **contents._asdict(), "intact": is_intact}
+            {"directory": str(new.directory), **contents.document(), "intact": is_intact}
             | {"unused_files": unused.files, "url": self._files.url, "number": point.number}
             | {"time": point.time, "damaged": [*map(describe_holder, self._damage.holders)]}
             | {"key_files": {name: str(path) for name, path in keys.paths.items()}}

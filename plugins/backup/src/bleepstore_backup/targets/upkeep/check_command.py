@@ -31,7 +31,7 @@ from bleepstore.sqlite.files.private_folder import private_folder
 from bleepstore.storage.disk_files import is_present
 from bleepstore.terminal import DONE, FOUND, CommandFailed, Line, counted, print_error, print_outcome
 
-from bleepstore_backup.folder import Contents, failures
+from bleepstore_backup.folder import failures
 from bleepstore_backup.interrupts import run_interruptibly
 from bleepstore_backup.targets.facts import Facts
 from bleepstore_backup.targets.files import TargetFiles
@@ -156,7 +156,7 @@ async def _check_point(files: TargetFiles, options: Namespace, folder: Path) -> 
             f"{files.url}: backup {point.number} was deleted while it was being checked: check another one"
         )
 
-    name = f"{describe_point(point)} ({Contents(point.objects, point.object_bytes)})"
+    name = f"{describe_point(point)} ({point.contents})"
     if findings.is_fatal:
         summary = f"{name}, cannot be restored."
     elif findings:

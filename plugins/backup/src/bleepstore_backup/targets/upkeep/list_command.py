@@ -79,8 +79,7 @@ def _row(number: int, point: Point | None, catalog: Catalog, fault: str | None) 
     return {
         "number": number,
         "time": point and datetime.fromtimestamp(point.time / 1000, UTC).isoformat(timespec="milliseconds"),
-        "objects": point and point.objects,
-        "bytes": point and point.object_bytes,
+        **({"objects": None, "bytes": None} if point is None else point.contents.document()),
         "notes": [note for note, applies in notes.items() if applies],
         "fault": fault,
     }
@@ -91,6 +90,8 @@ def _table(rows: list[dict[str, Any]], points: dict[int, Point]) -> list[str]:
         yield str(row["number"])
         if (point := points.get(row["number"])) is None:
             yield from "---"
+        elif point.serves_bucket:
+            yield from (format_time(point.time), "unknown", "unknown")
         else:
             yield from (format_time(point.time), f"{point.objects:,}", format_bytes(point.object_bytes))
         yield ", ".join(row["notes"])

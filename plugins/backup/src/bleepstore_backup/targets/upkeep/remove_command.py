@@ -28,7 +28,7 @@ from bleepstore.sqlite.system_files import remove_tree
 from bleepstore.storage.folder_urls import folder_of
 from bleepstore.terminal import DONE, CommandFailed, confirm, counted, print_outcome
 
-from bleepstore_backup.folder import Contents, failures
+from bleepstore_backup.folder import failures
 from bleepstore_backup.targets.files import TargetFiles
 from bleepstore_backup.targets.opening import opened_target
 from bleepstore_backup.targets.point_selection import describe_point
@@ -212,7 +212,7 @@ def _describe_points(numbers: Sequence[int], listed: Collection[int], catalog: C
         text = f"{counted(len(numbers), 'backup')} ({', '.join(as_ranges(numbers))})"
     elif readable:
         point = readable[0]
-        text = f"{describe_point(point)} ({Contents(point.objects, point.object_bytes)})"
+        text = f"{describe_point(point)} ({point.contents})"
     else:
         number = numbers[0]
         state = "unreadable" if number in listed else "missing"
