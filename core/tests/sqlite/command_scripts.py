@@ -1,5 +1,6 @@
 """Fixed sequences of commands. Together they use each command that the state machine applies from a log."""
 
+from dataclasses import replace
 from typing import Any
 
 from bleepstore.metadata import (
@@ -12,6 +13,7 @@ from bleepstore.metadata import (
     rehearsal_commands,
     replication_commands,
 )
+from bleepstore.metadata._adoption_commands import AdoptNewBytes, AdoptSameBytes
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
@@ -72,6 +74,8 @@ def script_of_file_rename() -> list[Command]:
         AdoptFile(**common, **file, bucket=1, key="old", seq=0, content=old),
         ReserveRename(**common, reservation="r", holder="h", fingerprint="f", command=rename),
         CommitRename(**common, reservation="r", command=rename, content=new),
+        AdoptSameBytes(**common, **file, bucket=1, key="same", seq=0, content=replace(old, blob="b/same")),
+        AdoptNewBytes(**common, **file, bucket=1, key="other", seq=0, content=replace(old, blob="b/other")),
     ]
 
 

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from bleepstore.metadata import Attributes, Encryption, ObjectProperties
+from bleepstore.metadata._adoption_commands import AdoptNewBytes, AdoptSameBytes
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata.bucket_copies import BeginCopy, CopyRows, DropBucket, DropRows
 from bleepstore.metadata.commands import (
@@ -377,10 +378,15 @@ def _commit_rename(new: Commands) -> dict[str, Any]:
     """Only served folders rename files, and they have no snapshots. So it is refused during a copy."""
     fields = {**_file_rename(new), "content": Content(size=3, blob=f"blob-{new.number}")}
     is_copied = new.db.execute("SELECT 1 FROM bucket_copies WHERE source = 1").fetchone()
-    return {**fields, "reservation": "other"} if is_copied else fields
+    rename = fields["command"]
+    is_empty = new.db.execute("SELECT 1 FROM current WHERE seq = ? AND size = 0", (rename.seq,)).fetchone()
+    # An empty object would get a blob here, which only a backend with tokens has.
+    return {**fields, "reservation": "other"} if is_copied or is_empty else fields
 
 
 @makes(AdoptFile, 1)
+@makes(AdoptNewBytes, 1)
+@makes(AdoptSameBytes, 1)
 @makes(AdoptObject, 2)
 def _adopt_object(new: Commands) -> dict[str, Any]:
     place, version = new.existing(latest=True)

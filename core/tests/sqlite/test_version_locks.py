@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from bleepstore.metadata import Attributes, DataKey, Encryption, Lock, ObjectProperties, Refused
 from bleepstore.metadata import job_commands as jobs
+from bleepstore.metadata._adoption_commands import AdoptNewBytes, AdoptSameBytes
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
@@ -159,7 +160,7 @@ def attempts(lock: Lock) -> dict[type[Command], Iterable[Command]]:
                 kind(**key, owner="o", attributes=Attributes(), seq=2, content=content, etag="e", modified=1)
                 for content in (None, Content(size=1, blob="b/k", token="t"))
             ]
-            for kind in (AdoptObject, AdoptFile)
+            for kind in (AdoptObject, AdoptFile, AdoptNewBytes, AdoptSameBytes)
         },
         ForgetGarbage: [ForgetGarbage(**common, blobs=("locked",))],
         CountUsage: [CountUsage(**common, bucket=1)],

@@ -50,11 +50,11 @@ def test_served_bucket_keeps_its_objects_and_completes_an_upload(stores, cloud):
     assert marker(cloud, "served")["version"] == recorded["marker"]["version"]
 
 
-def test_served_object_keeps_its_tags_when_another_program_replaces_it(stores, cloud):
+def test_served_object_loses_its_tags_when_another_program_replaces_it(stores, cloud):
     with stores.serving("served", "served.yaml") as server:
         cloud.s3.put_object(Bucket="cloud", Key="served/tagged", Body=b"replaced")
         assert server.read("exports", "tagged") == b"replaced"
-        assert server.tags("exports", "tagged") == {"day": "monday"}
+        assert server.tags("exports", "tagged") == {}
 
 
 def test_export_finds_the_url_of_a_served_bucket_without_a_configuration(stores, cloud):

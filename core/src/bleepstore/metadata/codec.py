@@ -43,6 +43,7 @@ from bleepstore.metadata import (
     watch_commands,
     write_times,
 )
+from bleepstore.metadata._adoption_commands import AdoptNewBytes, AdoptSameBytes
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
@@ -127,6 +128,8 @@ _RECORDS: dict[str, type] = {
         watch_commands.WatchBucket,
         write_times.RecordWriteTimes,
         AdoptFile,
+        AdoptNewBytes,
+        AdoptSameBytes,
         CommitRename,
         MendInline,
         RecordServedBucket,

@@ -139,6 +139,10 @@ class SqliteReads(MetadataEngine):
     _scan: Scan
     _horizon: ReadHorizon
 
+    def applies_at_once(self, level: int) -> bool:
+        """Whether a command with this feature level needs no agreement of other nodes."""
+        return not self.replicated or self._reader.feature_level() >= level
+
     @property
     def replication(self) -> ReplicationReads:
         return SqliteReplicationReads(self._reader, self._scan)

@@ -37,6 +37,10 @@ AZURE_REMEDY = (
     "Download the blob directly from Azure. If it is intact, a program has set a wrong Content-MD5: clear "
     "this property. Otherwise upload the object again, or delete it."
 )
+FOLDER_REMEDY = (
+    "Restore the file from a backup of the folder, or upload it again. If a program has edited it without "
+    "changing its date, `touch` the file."
+)
 UPLOAD_REMEDY = "Abort this unfinished upload, and upload the object again."
 RESTORE_FILE = "Restore its file from a backup with `bleepstore restore DIR BACKUP --missing`."
 SNAPSHOT_REMEDY = (
@@ -212,7 +216,9 @@ async def _check(services: Services, damaged: Location) -> Literal["damaged", "r
 
 def content_of(record: ObjectRecord) -> str:
     """A text that changes when the object gets different data."""
-    return f"{record.blob}/{record.segments}/{record.etag}"
+    content = f"{record.blob}/{record.segments}/{record.etag}"
+    # In a gateway, a repair with the right bytes changes only the token.
+    return content if record.token is None else f"{content}/{record.token}"
 
 
 def _remedy(services: Services, damaged: Location) -> str:
@@ -224,6 +230,8 @@ def _remedy(services: Services, damaged: Location) -> str:
     if snapshot:
         recovery = RESTORE_FILE if has_files_in_backups else RECOVER_BLOB
         return SNAPSHOT_REMEDY.format(recovery=recovery, bucket=bucket, name=snapshot)
+    if backend == "files":
+        return FOLDER_REMEDY
     if services.storage.capabilities.shared:
         return AZURE_REMEDY if backend == "azure" else GATEWAY_REMEDY
     if has_files_in_backups:

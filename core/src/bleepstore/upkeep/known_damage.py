@@ -186,9 +186,10 @@ async def recording_damage(services: Services, bucket: str, record: ObjectRecord
     try:
         yield
     except (BlobMissing, Damaged) as fault:
-        # Other programs may delete the objects of a gateway, and may change the files of a folder.
+        # Other programs may delete the objects of a gateway, and may edit their own files in a folder.
         may_be_deleted = isinstance(fault, BlobMissing) and services.storage.capabilities.shared
-        if not (may_be_deleted or services.objects.is_watched):
+        may_be_edited = services.objects.is_watched and record.properties.attributes.checksum is None
+        if not (may_be_deleted or may_be_edited):
             await _record_if_unchanged(services, bucket, record, fault)
         raise
 

@@ -45,13 +45,11 @@ async def test_changed_object_is_read_as_it_is_now(server):
     assert answer.headers["etag"] == f'"{theirs.etag}"'
     assert answer.headers["content-type"] == "text/x"
     assert answer.headers["x-amz-meta-who"] == "them"
-    assert answer.headers["x-amz-tagging-count"] == "1"
+    assert "x-amz-tagging-count" not in answer.headers
 
     after = await server.row("key")
-    assert after.properties.acl == before.properties.acl
-    assert after.properties.tags == before.properties.tags
     assert after.properties.owner == before.properties.owner
-    assert after.properties.acl is not None
+    assert after.properties.acl is None
     assert after.token == theirs.token
     assert after.modified == theirs.modified
     assert after.size == 6
@@ -73,10 +71,9 @@ async def test_object_written_again_with_the_same_bytes_has_its_new_date_and_hea
     assert answer.body == body
     assert answer.headers["content-type"] == "text/x"
     assert parse_http_date(answer.headers["last-modified"]) == later
-    if server.upstream.content_tokens:  # the token shows that the bytes are the same
-        after = await server.row("key")
-        assert after.etag == before.etag
-        assert after.properties.attributes.checksum == before.properties.attributes.checksum
+    after = await server.row("key")
+    assert after.etag == before.etag
+    assert after.properties.attributes.checksum == before.properties.attributes.checksum
 
     changes = server.engine_seq()
     await server.get("/bucket/key")

@@ -244,12 +244,11 @@ async def test_completion_without_a_digest_ends_its_upload(server, launch):
 
 async def test_foreign_write_after_an_interrupted_put_is_adopted(server, launch):
     await server.put("/bucket/key", b"old", x_amz_acl="public-read")
-    acl = (await server.row("key")).properties.acl
     server = await cut_off(server, launch, "publish answered", "PUT", "/bucket/key", b"new")
     server.upstream.put("bucket", "key", b"theirs")
     await server.services.objects.recover()
     assert await server.get("/bucket/key") == b"theirs"
-    assert (await server.row("key")).properties.acl == acl
+    assert (await server.row("key")).properties.acl is None
     await assert_consistent(server)
 
 

@@ -79,7 +79,8 @@ async def test_intent_is_recorded_only_if_the_cloud_has_its_object(engines, stor
 
         row = await store.object(bucket, "key")
         assert (result is not None) == is_recorded, differences
-        assert row.properties.acl == (NEW.acl if is_recorded else OLD.acl), differences
+        acl_of_others = OLD.acl if row.token == "old" else None
+        assert row.properties.acl == (NEW.acl if is_recorded else acl_of_others), differences
         assert row.token == differences.get("token", arrived.token)
         assert await store.engine.intent(bucket.id, "key") is None
 

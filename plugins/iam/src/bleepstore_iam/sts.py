@@ -20,6 +20,9 @@ from bleepstore.auth.users.session_tokens import MAX_TOKEN_LENGTH, NAME, Claims,
 from bleepstore.auth.users.sessions import FEDERATED, caller_id, describe_session
 from bleepstore.http.dates import iso_time
 from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
+from bleepstore.metadata.commands import PutIamDocuments
+from bleepstore.objects.restricting_tags import SESSION_TAG, tag_conditions
+from bleepstore.storage.native import NativeBackend
 from bleepstore.user_input.byte_order_marks import without_mark
 
 from bleepstore_iam.call import Action, Call, Result
@@ -102,6 +105,7 @@ async def _new_session(
     if percent > 100:
         text = f"Packed policy consumes {percent}% of allotted space, please use smaller policy."
         raise IamError("PackedPolicyTooLarge", f"{text} A token may have at most {limit} characters.")
+    await _record_tag_keys(call, claims.policy)
     if leniency := RehearsalHooks.of(x.services).leniency:
         leniency.note_key(access_key)
     credentials = {
@@ -112,6 +116,21 @@ async def _new_session(
     }
     session = describe_session(parent.identity, claims, access_key, token)
     return {"Credentials": credentials, "PackedPolicySize": percent}, session
+
+
+async def _record_tag_keys(call: Call, policy: str) -> None:
+    """Record the tag keys by which a session policy restricts access, so that a gateway keeps such tags."""
+    services = call.x.services
+    if not policy or not isinstance(services.storage, NativeBackend):
+        return
+    documents = {}
+    for condition in tag_conditions(policy, has_dialect=services.dialect is not None):
+        may_restrict = condition.is_deny or condition.holds_without_tag is not False
+        name = SESSION_TAG + (condition.tag_key or "")
+        if may_restrict and await services.metadata.iam_document(name) is None:
+            documents[name] = b""
+    if documents:
+        await services.metadata.apply(PutIamDocuments(**services.stamp(), documents=documents, unchanged={}))
 
 
 def _name(call: Call, parameter: str) -> str:

@@ -9,6 +9,7 @@
     policy/lake      a managed policy with its versions
     configured/...   what the configuration has applied (:mod:`bleepstore.app.provisioning.user_changes`)
     imported/...     what imports of MinIO's volumes have added, even if it was removed later
+    session-tag/...  a tag key in a session policy of a gateway (:mod:`bleepstore.objects.restricting_tags`)
 
 IAM ignores the case of names, so the names of documents are in lower case. Times are milliseconds since 1970.
 

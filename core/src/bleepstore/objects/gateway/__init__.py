@@ -19,4 +19,5 @@ The modules:
 - ``intent_resolution``: finds out whether an interrupted write succeeded
 - ``lost_intents``: finds out what became of a write whose intent another process has ended
 - ``upstream_changes``: updates the metadata after another program changed an object in the cloud
+- ``same_bytes``, ``replaced_rows``: whether such an object has new bytes, and what its row loses then
 """

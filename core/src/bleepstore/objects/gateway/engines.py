@@ -14,6 +14,7 @@ from bleepstore.metadata import Attributes, Intent, MetadataBusy, MetadataEngine
 from bleepstore.metadata.commands import Command
 from bleepstore.objects.encryption.customer_keys import CustomerKey
 from bleepstore.objects.gateway.upstream_encryption import for_upstream
+from bleepstore.objects.restricting_tags import RestrictingTags
 from bleepstore.storage import Blob, BlobMissing, Target
 from bleepstore.storage.native import NativeBackend, UpstreamObject
 from bleepstore.storage.watched import WatchedBackend
@@ -32,6 +33,10 @@ class Engines:
     new_id: Callable[[], str]
     active: set[str] = field(default_factory=set)
     """Reservations of the writes in progress in this process."""
+    restricting_tags: RestrictingTags = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.restricting_tags = RestrictingTags(self.metadata)
 
     @property
     def upstream(self) -> str:

@@ -122,7 +122,7 @@ class FolderObjects(GatewayObjects):
     _refreshes = True
     gateway: FolderGateway
     reports_damage = True
-    """Commands report bytes that do not match their row. A server treats them as a change of the file."""
+    """Commands report bytes that do not match their row. A server first asks ``as_change``."""
 
     def __init__(self, engines: Engines, *, encrypted_at_rest: bool = False) -> None:
         super().__init__(engines, encrypted_at_rest=encrypted_at_rest)

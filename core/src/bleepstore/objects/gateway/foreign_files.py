@@ -18,6 +18,8 @@ from bleepstore.metadata._file_commands import AdoptFile
 from bleepstore.metadata.arrivals import arrival_of, with_arrival
 from bleepstore.metadata.commands import AdoptObject, Content
 from bleepstore.objects.gateway.engines import Engines, blob_of, etag_of_token
+from bleepstore.objects.gateway.replaced_rows import has_own_access, replace_row
+from bleepstore.objects.gateway.same_bytes import MAX_COMPARED
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.objects.labels import DEFAULT_TYPE
 from bleepstore.objects.server_body import MD5, RunningDigests
@@ -28,8 +30,6 @@ from bleepstore.storage.watched import WatchedBackend
 
 MAX_HASHED = 8 * 1024**2
 """Bytes of the largest file that gets its MD5."""
-MAX_COMPARED = 128 * 1024**2
-"""Bytes of the largest file that is read to find out whether only its token has changed."""
 MAX_READS = 3
 """A file that changes during this many reads gets no MD5."""
 MAX_BATCHED = 256 * 1024
@@ -60,6 +60,12 @@ class Reading:
         """Bytes that may still be read."""
         self.turn = asyncio.Semaphore(READERS)
         self._states: dict[str, UpstreamObject | None] = {}
+
+    def without_budget(self) -> Reading:
+        """A reading that takes turns with this one, and may read any number of bytes."""
+        unlimited = Reading(self._storage)
+        unlimited.turn = self.turn
+        return unlimited
 
     async def prepare(self, names: Sequence[str]) -> None:
         """Ask for many files at once. Call it after the seqs of their rows were read. Raises StorageFault."""
@@ -98,6 +104,7 @@ async def adopt_file(
     etag = ""
     modified = 0
     attributes = Attributes()
+    is_same = False
     for reads_left in reversed(range(MAX_READS + 1)):
         file = await reading.stat(name)
         would_delete_row = file is None and seq != 0
@@ -108,18 +115,22 @@ async def adopt_file(
             break
 
         row = None
+        allowed = reading
         if seq:
-            _, row = await engines.metadata.object(file.bucket, key)
-            if row is None or row.seq != seq:
+            bucket_record, row = await engines.metadata.object(file.bucket, key)
+            if bucket_record is None or row is None or row.seq != seq:
                 return False
             is_current = row.token == file.token and not is_distrusted
             if is_current and not ends_intent:
                 return True
+            if row.size == file.size and has_own_access(bucket_record, row):
+                allowed = reading.without_budget()  # who may read the file must not depend on a scan's budget
+        if not reads_left:
+            allowed = Reading(storage, budget=0)  # a file that keeps changing still gets its row
 
         try:
-            # The last attempt reads nothing, so that a file that keeps changing still gets its row.
-            allowed = reading if reads_left else Reading(storage, budget=0)
             content = await _content(engines, file, row, allowed, is_distrusted=is_distrusted)
+            is_same = row is not None and _has_same_bytes(storage, file, row, content)
             attributes = await _attributes(storage, file, row, content)
         except (BlobMissing, TokenMismatch):
             continue
@@ -135,8 +146,10 @@ async def adopt_file(
         break
     log.debug("another program %s %s", "removed" if file is None else "wrote", name)
     has_file_commands = getattr(engines.metadata, "has_file_commands", False)
-    done: bool = await engines.apply(
-        AdoptFile if has_file_commands else AdoptObject,
+    kind = AdoptFile if has_file_commands else AdoptObject
+    adoption = kind(
+        id=engines.new_id(),
+        at=engines.clock(),
         bucket=bucket,
         key=key,
         seq=seq,
@@ -147,7 +160,20 @@ async def adopt_file(
         attributes=attributes,
         reservation=reservation,
     )
-    return done
+    if file is None or not seq:
+        return await engines.metadata.apply(adoption)
+    return await replace_row(engines, file.bucket, adoption, is_same=is_same)
+
+
+def was_uploaded(row: ObjectRecord) -> bool:
+    """Whether the bytes of a row came from an S3 client. The files of other programs get no checksum."""
+    return row.properties.attributes.checksum is not None
+
+
+def _has_same_bytes(
+    storage: WatchedBackend, file: UpstreamObject, row: ObjectRecord, content: _Content
+) -> bool:
+    return storage.may_be_same(blob_of(row), file) if content.is_same is None else content.is_same
 
 
 async def _has_tags_or_acl(engines: Engines, name: str, key: str) -> bool:
@@ -165,7 +191,7 @@ async def _attributes(
     if row is not None:
         blob = blob_of(row)
         known = row.properties.attributes
-        has_same_bytes = storage.may_be_same(blob, file) if content.is_same is None else content.is_same
+        has_same_bytes = _has_same_bytes(storage, file, row, content)
         has_same_headers = headers == known.headers and metadata == known.metadata
 
         # A file keeps its headers when another program edits it, so they may describe the old bytes.
@@ -200,6 +226,8 @@ async def _content(
         return same
     if storage.is_at(blob_of(row), file) and not is_distrusted:
         return same
+    if was_uploaded(row) and storage.is_harmless(blob_of(row), file):
+        return same  # nothing shows a write, so other bytes would be damage, and must not get a new checksum
     if same.checksum is None and file.etag and MD5.fullmatch(row.etag):
         return _Content(file.etag, is_same=False)  # both ETags are an MD5, and they differ
 

@@ -6,6 +6,9 @@ from bleepstore.metadata import ObjectRecord
 from bleepstore.storage._cloud_bucket import cloud_of
 from bleepstore.storage.native import NativeBackend, UpstreamObject
 
+MAX_COMPARED = 128 * 1024**2
+"""Bytes of the largest object that is read only to find out whether it has the bytes of its row."""
+
 
 def has_same_bytes(storage: NativeBackend, row: ObjectRecord, upstream: UpstreamObject) -> bool:
     """Whether the token, a digest or Google's generation shows the same bytes. The row's ETag then stays."""

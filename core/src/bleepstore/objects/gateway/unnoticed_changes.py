@@ -2,7 +2,7 @@
 
 A file keeps its token if it is written twice within one tick of the file system's clock, or through a memory
 mapping. No scan notices that, and each download would fail for ever. Damage on the disk looks the same, so
-the change is logged.
+the change is logged. A file that an S3 client has uploaded counts as damaged instead, and keeps its checksum.
 """
 
 from __future__ import annotations
@@ -13,16 +13,27 @@ from collections.abc import AsyncIterator
 from bleepstore.metadata import ObjectRecord
 from bleepstore.objects.body import BodyStream
 from bleepstore.objects.gateway.engines import Engines, blob_of
-from bleepstore.objects.gateway.foreign_files import adopt_file
+from bleepstore.objects.gateway.foreign_files import adopt_file, was_uploaded
 from bleepstore.storage import Damaged, TokenMismatch
+from bleepstore.storage.watched import WatchedBackend
 
 log = logging.getLogger("bleepstore.scan")
 
 
 async def as_change(engines: Engines, row: ObjectRecord, fault: Damaged) -> TokenMismatch:
-    """Update a row that the bytes did not match. Returns the fault that makes a reader try again."""
-    log.warning("%s, although its size and times are the same: the file gets a new ETag", fault)
-    name = blob_of(row).name
+    """Update a row that the bytes did not match. Returns the fault that makes a reader try again.
+
+    Raises ``fault`` if the file was uploaded, and nothing shows that it has been written since.
+    """
+    blob = blob_of(row)
+    name = blob.name
+    if was_uploaded(row):
+        assert isinstance(engines.storage, WatchedBackend)
+        file = await engines.storage.stat(name)
+        if file is not None and engines.storage.is_harmless(blob, file):
+            raise fault
+    else:
+        log.warning("%s, although its size and times are the same: the file gets a new ETag", fault)
     await adopt_file(engines, name, bucket=row.bucket, key=row.key, seq=row.seq, is_distrusted=True)
     return TokenMismatch(f"{name}: another program has changed the file")
 

@@ -1,8 +1,8 @@
 """Updates the metadata of an object after another program changed it in the cloud.
 
-The row keeps its owner, ACL, tags and storage class. Size, token, date, headers and user metadata are taken
-from the cloud, and so is the ETag. If the cloud has no ETag of S3's form, the MD5 of the bytes is computed.
-If the token shows that the bytes are the same as before, the row also keeps its ETag and checksum.
+Size, token, date, headers and user metadata are taken from the cloud, and so is the ETag. If the cloud has no
+ETag of S3's form, the MD5 of the bytes is computed. If the bytes are the same as before, the row keeps its
+checksum, owner, ACL and tags. ``replaced_rows`` has the rules for new bytes.
 A row with an encryption gets the encryption that the cloud reports now. Other rows get it only in two cases.
 SSE-KMS restricts who may read the object. With SSE-C it cannot be read, so its token becomes the ETag.
 ``foreign_files`` has the rules for a watched backend.
@@ -10,22 +10,32 @@ SSE-KMS restricts who may read the object. With SSE-C it cannot be read, so its 
 
 from __future__ import annotations
 
-import hashlib
 import logging
 import re
 from dataclasses import replace
 from urllib.parse import quote
 
-from bleepstore.metadata import Attributes, Checksum, Encryption, ObjectRecord
+from bleepstore.metadata import Attributes, BucketRecord, Checksum, Encryption, ObjectRecord
 from bleepstore.metadata.arrivals import arrival_of, with_arrival
 from bleepstore.metadata.commands import AdoptObject, Content
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.gateway.engines import Engines
+from bleepstore.objects.gateway.replaced_rows import has_own_access, replace_row
+from bleepstore.objects.gateway.same_bytes import MAX_COMPARED, has_same_bytes
 from bleepstore.objects.gateway.served_values import served_date, served_etag
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.objects.gateway.upstream_encryption import for_row, is_sse_c
-from bleepstore.storage import Blob, BlobMissing, TokenMismatch, Unavailable, Unsupported
+from bleepstore.objects.server_body import MD5, RunningDigests
+from bleepstore.storage import (
+    AccessRefused,
+    BackendFailed,
+    Blob,
+    BlobMissing,
+    TokenMismatch,
+    Unavailable,
+    Unsupported,
+)
 from bleepstore.storage._cloud_bucket import served_cloud
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import WatchedBackend
@@ -60,9 +70,10 @@ async def adopt(
             engines, name, bucket=bucket, key=key, seq=seq, owner=owner, reservation=reservation
         )
 
-    async def update_row(content: Content | None, etag: str, modified: int, attributes: Attributes) -> bool:
-        done: bool = await engines.apply(
-            AdoptObject,
+    def adoption(content: Content | None, etag: str, modified: int, attributes: Attributes) -> AdoptObject:
+        return AdoptObject(
+            id=engines.new_id(),
+            at=engines.clock(),
             bucket=bucket,
             key=key,
             seq=seq,
@@ -73,7 +84,6 @@ async def adopt(
             attributes=attributes,
             reservation=reservation,
         )
-        return done
 
     is_served = served_cloud(engines.storage) is not None
     log_level = logging.DEBUG if is_served else logging.INFO
@@ -81,21 +91,23 @@ async def adopt(
         upstream = await engines.storage.stat(name)
         if upstream is None:
             log.log(log_level, "another program removed %s in the cloud: updating the metadata", name)
-            return await update_row(content=None, etag="", modified=0, attributes=Attributes())
+            removal = adoption(content=None, etag="", modified=0, attributes=Attributes())
+            return await engines.metadata.apply(removal)
 
-        row = await _row(engines, upstream, seq)
-        has_same_bytes = row is not None and row.token == upstream.token and row.size == upstream.size
-        row_of_same_bytes = row if has_same_bytes else None
+        bucket_record, row = await _row(engines, upstream, seq)
+        has_same_token = row is not None and row.token == upstream.token and row.size == upstream.size
+        row_of_same_bytes = (
+            row if row is not None and has_same_bytes(engines.storage, row, upstream) else None
+        )
         encryption = None
         if engines.metadata.encrypts:
-            encryption = _encryption(upstream, row, same_bytes=has_same_bytes)
+            encryption = _encryption(upstream, row, same_bytes=has_same_token)
         try:
             if row_of_same_bytes is not None:
                 etag = row_of_same_bytes.etag
-            elif is_served and not is_sse_c(upstream.encryption):
-                etag = served_etag(engines.storage, upstream)
             else:
-                etag = upstream.etag or await _digest(engines, upstream)
+                etag, is_same = await _compare(engines, upstream, bucket_record, row)
+                row_of_same_bytes = row if is_same else None
         except (BlobMissing, TokenMismatch):
             continue  # the object has changed again while it was read
         except Unsupported:
@@ -124,9 +136,11 @@ async def adopt(
         elif not is_served:  # a served bucket is the cloud's own, so the cloud's date is the arrival
             attributes = with_arrival(attributes, engines.clock())
         content = Content(size=upstream.size, blob=name, token=upstream.token)
-        return await update_row(
-            content, etag, served_date(upstream) if is_served else upstream.modified, attributes
-        )
+        modified = served_date(upstream) if is_served else upstream.modified
+        command = adoption(content, etag, modified, attributes)
+        if not seq:
+            return await engines.metadata.apply(command)
+        return await replace_row(engines, upstream.bucket, command, is_same=row_of_same_bytes is not None)
     raise Unavailable(f"{name}: the object is changing in the cloud faster than it can be read")
 
 
@@ -144,12 +158,49 @@ def with_valid_headers(upstream: UpstreamObject) -> UpstreamObject:
     return replace(upstream, headers=headers, metadata=metadata)
 
 
-async def _row(engines: Engines, upstream: UpstreamObject, seq: int) -> ObjectRecord | None:
-    """The row of the object, if it has the number ``seq``."""
+async def _row(
+    engines: Engines, upstream: UpstreamObject, seq: int
+) -> tuple[BucketRecord, ObjectRecord] | tuple[None, None]:
+    """The bucket and the row of the object, if the row has the number ``seq``."""
     if not seq:
-        return None
-    _, row = await engines.metadata.object(upstream.bucket, upstream.key)
-    return row if row is not None and row.seq == seq else None
+        return None, None
+    bucket, row = await engines.metadata.object(upstream.bucket, upstream.key)
+    if bucket is None or row is None or row.seq != seq:
+        return None, None
+    return bucket, row
+
+
+async def _compare(
+    engines: Engines, upstream: UpstreamObject, bucket: BucketRecord | None, row: ObjectRecord | None
+) -> tuple[str, bool]:
+    """The ETag of an object, and whether reading it has shown the bytes of the row. Raises StorageFault."""
+    etag = upstream.etag
+    if served_cloud(engines.storage) is not None and not is_sse_c(upstream.encryption):
+        etag = served_etag(engines.storage, upstream)
+    if bucket is None or row is None or not await _is_comparable(engines, row, upstream):
+        return etag or (await _digests(engines, upstream)).md5, False
+
+    # A copy onto itself, which changes the storage class or the metadata, can get another ETag or none. The
+    # download is worth it only if the row has something to lose.
+    if etag and (upstream.size > MAX_COMPARED or not has_own_access(bucket, row)):
+        return etag, False
+    checksum = await known_checksum(engines.metadata, row)
+    try:
+        digests = await _digests(engines, upstream, checksum)
+    except (AccessRefused, BackendFailed, Unsupported):
+        if not etag:
+            raise
+        return etag, False
+    return etag or digests.md5, digests.mismatch(row.size, row.etag, checksum) is None
+
+
+async def _is_comparable(engines: Engines, row: ObjectRecord, upstream: UpstreamObject) -> bool:
+    """Whether an object can still have the bytes of a row, and the row has a digest that would show it."""
+    if row.size != upstream.size:
+        return False
+    if MD5.fullmatch(row.etag):
+        return not MD5.fullmatch(upstream.etag or "")  # otherwise the two have been compared
+    return await known_checksum(engines.metadata, row) is not None
 
 
 def _encryption(upstream: UpstreamObject, row: ObjectRecord | None, *, same_bytes: bool) -> Encryption | None:
@@ -176,13 +227,15 @@ async def _checksum(engines: Engines, row: ObjectRecord) -> Checksum | None:
     return await known_checksum(engines.metadata, row) or checksum
 
 
-async def _digest(engines: Engines, upstream: UpstreamObject) -> str:
-    """Read an object and compute its MD5."""
-    digest = hashlib.md5(usedforsecurity=False)
+async def _digests(
+    engines: Engines, upstream: UpstreamObject, checksum: Checksum | None = None
+) -> RunningDigests:
+    """Read an object, and compute its MD5 and a checksum with the algorithm of ``checksum``."""
+    digests = RunningDigests(None if checksum is None else checksum.algorithm)
     reader = await engines.storage.open(Blob(name=upstream.name, size=upstream.size, token=upstream.token))
     try:
         async for piece in reader:
-            digest.update(piece)
+            await digests.update(piece)
     finally:
         await reader.close()
-    return digest.hexdigest()
+    return digests

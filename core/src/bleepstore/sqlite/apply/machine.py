@@ -12,6 +12,7 @@ from typing import Any
 
 from bleepstore.metadata import commands as c
 from bleepstore.metadata import job_commands, object_annotations, rename_commands, replication_commands
+from bleepstore.metadata._adoption_commands import AdoptNewBytes, AdoptSameBytes
 from bleepstore.metadata._file_commands import AdoptFile, CommitRename, ReserveRename
 from bleepstore.metadata._inline_repair import MendInline
 from bleepstore.metadata._served_bucket import RecordServedBucket
@@ -79,6 +80,8 @@ APPLY: dict[type[c.Command], Callable[[Transaction, Any], Any]] = {
     c.Reserve: write_intents.reserve,
     c.Release: write_intents.release,
     c.AdoptObject: adopt_object.adopt,
+    AdoptNewBytes: adopt_object.adopt,
+    AdoptSameBytes: adopt_object.adopt,
     c.ForgetGarbage: upkeep_commands.forget_garbage,
     MendInline: upkeep_commands.mend_inline,
     c.KeepAccount: upkeep_commands.keep_account,

@@ -1,0 +1,55 @@
+"""What a row keeps if another program writes its object in a real cloud, also in a mixed cluster."""
+
+import pytest
+from botocore import UNSIGNED
+
+from tests.modes.gateways.foreign import Held
+from tests.modes.gateways.test_interrupted_writes import read, single_attempts
+from tests.modes.gateways.used_buckets import in_each_cloud
+from tests.support.accounts import SECOND
+from tests.support.cluster.cluster_nodes import client, running
+from tests.support.releases.archives import LAST_RELEASE
+from tests.support.releases.release_code import environment_of
+
+pytestmark = pytest.mark.system
+
+
+@in_each_cloud
+def test_public_object_stays_public_only_with_the_same_bytes(used):
+    server = used.gateway().start()
+    anonymous = single_attempts(server, signature_version=UNSIGNED)
+    server.s3.create_bucket(Bucket="bucket")
+    server.s3.put_object(Bucket="bucket", Key="key", Body=b"public", ACL="public-read", Tagging="a=b")
+
+    used.cloud.put(f"{used.prefix}bucket/key", Held(b"public", "text/plain", metadata={"who": "them"}))
+    assert read(anonymous, "key") == b"public"
+    assert server.tags("bucket", "key") == {"a": "b"}
+
+    used.put("bucket/key", b"secret")
+    assert read(anonymous, "key") == "AccessDenied"
+    assert server.read("bucket", "key") == b"secret"
+    assert server.tags("bucket", "key") == {}
+
+
+def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(used, tmp_path):
+    storage = {"backend": "aws", "aws": {**used.upstream.storage["aws"], "prefix": used.prefix}}
+    code = environment_of(LAST_RELEASE, tmp_path / "release")
+    with running(tmp_path, None, storage=storage, environ=used.upstream.environ, codes=[code]) as nodes:
+        old, new, _ = nodes
+        s3 = client(new)
+        s3.create_bucket(Bucket="bucket", ACL="public-read-write")
+        s3.put_object(Bucket="bucket", Key="public", Body=b"public", ACL="public-read", Tagging="a=b")
+        other_account = new.client(SECOND)
+        other_account.put_object(Bucket="bucket", Key="theirs", Body=b"theirs")
+        used.put("bucket/public", b"secret")
+        used.put("bucket/theirs", b"secret")
+
+        for node in (new, old):
+            assert read(single_attempts(node, signature_version=UNSIGNED), "public") == "AccessDenied"
+            assert node.read("bucket", "public") == b"secret"
+            assert node.tags("bucket", "public") == {}
+
+        # Only a command that the old node lacks can change an owner.
+        assert read(other_account, "theirs") == "SlowDown"
+        client(old).put_object(Bucket="bucket", Key="later")
+        assert not old.tracebacks + new.tracebacks
