@@ -93,19 +93,6 @@ def test_used_gateway_cannot_change_its_mode(used, content):
     assert gateway.rows("SELECT feature_level < 23 FROM state") == [(1,)]
 
 
-@pytest.mark.parametrize("buckets", [[], ["photos"]])
-def test_new_gateway_that_finds_data_prints_a_working_command(used, buckets):
-    used.put("README")
-    gateway = used.gateway()
-    gateway.settings["buckets"] = buckets
-    gateway.start().stop()
-    assert gateway.log_lines(f"  cloud       {used.url}")
-    gateway.arguments = printed_command(gateway.log_tail(), "serve")
-    del gateway.settings["buckets"]
-    gateway.configure()
-    assert keys_of(scanned(gateway)) == {"README"}
-
-
 @in_each_cloud
 def test_read_only_gateway_writes_nothing_and_can_become_writable(used):
     used.put("a")

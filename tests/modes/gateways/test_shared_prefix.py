@@ -109,16 +109,3 @@ def test_import_and_rescan_count_and_name_each_skipped_object(used):
 def test_export_warns_of_an_object_whose_name_cannot_be_imported(used, first, tmp_path):
     used.put("photos/a/./b")
     assert "photos/a/./b" in first.run("export", then=[tmp_path / "out"])
-
-
-@in_each_cloud
-def test_additional_account_cannot_create_the_bucket_of_an_existing_folder(used):
-    used.put("invoices/2026.pdf")
-    used.put("given/2026.pdf")
-    gateway = used.gateway()
-    gateway.settings["buckets"] = [f"{SECOND.access_key}/given"]
-    tenant = gateway.start().client(SECOND)
-    assert status_code(tenant.create_bucket, Bucket="invoices") == 409
-    assert status_code(tenant.create_bucket, Bucket="invoice") == 200
-    assert status_code(tenant.put_object, Bucket="given", Key="new") == 200
-    assert status_code(gateway.s3.create_bucket, Bucket="invoices") == 200

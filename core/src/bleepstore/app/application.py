@@ -349,7 +349,7 @@ class App:
             if not create:  # the engine would create a store in an empty database file
                 await asyncio.to_thread(check_not_lost, self._configured)
             # record=False: the shell of a command may lack the environment variables of the server.
-            self.services = await self._open_engines(claim=claim, shared=shared, record=False)
+            self.services = await self._open_engines(claim=claim, shared=shared, record=False, create=create)
             # The workers of a running server would not notice a new dialect.
             await self._open_dialect(record=(writes := create and not self.services.metadata.attached))
             if self._hooks.trial is not None and create:
@@ -379,7 +379,7 @@ class App:
             raise
 
     async def _open_engines(
-        self, *, claim: Claim = False, shared: bool = False, record: bool = True
+        self, *, claim: Claim = False, shared: bool = False, record: bool = True, create: bool = False
     ) -> Services:
         """Build and start both engines.
 
@@ -398,11 +398,20 @@ class App:
             await asyncio.to_thread(check_not_lost, replace(self._configured, sections=sections))
         if (trial := self._hooks.trial) is not None:
             objects.is_read_only = trial.is_read_only
+        # Commands that only read must open the store in front of any service.
+        checks_cloud = (
+            (record or create) and self.storage is None and self._settings.storage.backend in CLOUDS
+        )
+        is_missing = self._new_store.is_missing
+        if checks_cloud and is_missing:  # now, so that a refusal leaves no store behind
+            await self._check_cloud(objects, None, is_new=True, serves=record)
         if record and self._configured.server.for_tests:
             await start_for_tests(self._configured, metadata, storage, {"id": new_id(), "at": clock()})
         elif not (shared and await metadata.attach()):
             await metadata.start()
         await self._bind_served_bucket(metadata, storage, serves=record)
+        if checks_cloud and not is_missing:
+            await self._check_cloud(objects, metadata.store_id, is_new=metadata.fresh, serves=record)
         await self._start_objects(objects, claim)
         return await self._new_services(metadata, storage, objects, record=record)
 
@@ -452,6 +461,15 @@ class App:
             disabled_features=self._hooks.disabled_features,
             is_trial=self._hooks.trial is not None,
         )
+
+    async def _check_cloud(
+        self, objects: ObjectStore, store_id: str | None, *, is_new: bool, serves: bool
+    ) -> None:
+        from bleepstore.app.cloud_start import check_cloud
+
+        # The commands in a refusal need the paths of the store.
+        settings = replace(self._settings, sections={**self._settings.sections, **self.engine_sections})
+        await check_cloud(settings, objects, store_id, is_new=is_new, serves=serves)
 
     async def _start_objects(self, objects: ObjectStore, claim: Claim) -> None:
         """Start the storage backend. Raises StorageFault."""

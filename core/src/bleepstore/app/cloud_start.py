@@ -1,4 +1,4 @@
-"""Ties a store to the cloud bucket that it serves, and advises a new gateway that finds data.
+"""Ties a store to the cloud bucket that it serves, and checks the cloud before a gateway starts.
 
 With another URL, the server would delete all rows with their ACLs and tags, and the objects there would
 get the policy of the bucket. Local stores do not import this module.
@@ -8,28 +8,25 @@ from __future__ import annotations
 
 import contextlib
 import logging
-import shlex
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, cast
 
-from bleepstore.config.parsing.setting_values import COMMAND_LINE
 from bleepstore.config.served_bucket import (
     RECORD_COPY,
     ServedBucket,
-    cloud_url,
     configured_bucket,
-    is_single_writer,
     other_place_error,
-    split_url,
 )
 from bleepstore.exchange import Services
 from bleepstore.interprocess.status_files import write_status_file
 from bleepstore.metadata import MetadataEngine, Refused
 from bleepstore.metadata._served_bucket import RecordServedBucket
+from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.gateway.ownership import matching_share, sample_rows
+from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.storage import StorageBackend, StorageFault, StoreMismatch
+from bleepstore.storage import OutOfSpace, StorageBackend, StoreMismatch
 from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of, served_cloud
 from bleepstore.upkeep.missing_buckets import find_bucket
 
@@ -126,43 +123,41 @@ def _place(served: ServedBucket | None) -> tuple[str, str] | None:
     return None if served is None else (served.url, served.as_bucket)
 
 
-async def finish_start(services: Services) -> None:
-    """Create the served bucket, or tell a new gateway about data that it does not serve."""
-    cloud = cloud_of(services.storage)
-    if cloud is None:
+async def check_cloud(
+    settings: Settings, objects: ObjectStore, store_id: str | None, *, is_new: bool, serves: bool
+) -> None:
+    """Refuse a place or a service that a gateway cannot write to safely, before its backend starts.
+
+    ``store_id`` is ``None`` if the database does not exist yet. Raises ConfigError, StorageFault.
+    """
+    if not isinstance(objects, GatewayObjects) or objects.is_read_only:
         return
-    if cloud.as_bucket is not None:
+    try:
+        owner = await objects.gateway.storage.read_owner()
+    except StoreMismatch:
+        return  # the start of the backend reports it, with advice
+    is_served = served_cloud(objects.storage) is not None
+    if owner is None and is_new and serves and not is_served:
+        from bleepstore.app.used_place import check_place_unused
+
+        await check_place_unused(settings, objects)
+
+    # The tests of the service write objects, which must not reach the place of another store.
+    may_write = (is_new or is_served) if owner is None else owner == store_id
+    cloud = cloud_of(objects.storage)
+    if cloud is None or not may_write:
+        return
+    try:
+        await cloud.check_service()
+    except OutOfSpace as fault:
+        if owner is None:
+            raise
+        # A server must start in front of a full service, so that objects can be deleted.
+        log.warning("cannot test the service: %s", fault)
+
+
+async def finish_start(services: Services) -> None:
+    """Create the served bucket."""
+    cloud = cloud_of(services.storage)
+    if cloud is not None and cloud.as_bucket is not None:
         await find_bucket(services, cloud.as_bucket, make=True)
-    elif services.metadata.fresh:
-        with contextlib.suppress(StorageFault):  # advice must not stop a start
-            if await anext(cloud.buckets(), None) is not None:
-                log.warning("%s", _existing_data_advice(services))
-
-
-def _existing_data_advice(services: Services) -> str:
-    from bleepstore.config.served_folders.folder_layout import bucket_name_for, with_start_options
-    from bleepstore.monitoring.printed_commands import PrintedCommands
-
-    settings = services.settings
-    url = cloud_url(settings) or ""
-    commands = PrintedCommands.of(settings)
-    text = commands.complete(
-        f"{url} already has objects, which this gateway does not serve. `bleepstore import DIR` adds those "
-        "in folders that are valid bucket names"
-    )
-    if settings.metadata.engine != "sqlite" or services.directory is None:
-        return text
-
-    steps = "stop the server"
-    if settings.buckets and settings.sources.get("buckets") != COMMAND_LINE:
-        steps += ", remove the setting buckets,"
-    served = ServedBucket(url, bucket_name_for(split_url(url)[1]), is_single_writer(settings))
-    directory = commands.directory or ""
-    has_quotas = any((user.quota, user.max_objects) != (None, None) for user in settings.auth.users)
-    if settings.buckets or settings.users or settings.groups or settings.policies or has_quotas:
-        # This store cannot change its mode any more. It has the marker, so a new one begins by reading.
-        directory = f"{services.directory.absolute()}-{served.as_bucket}"
-        served = served._replace(read_only=True)
-    words = ["bleepstore serve", directory and shlex.quote(directory), served.options()]
-    command = with_start_options(settings, " ".join(words))
-    return f"{text}. To serve all of them in place as one bucket instead, {steps} and run `{command}`"

@@ -42,6 +42,11 @@ class NewStore:
     """``None`` if it existed before the start."""
     _objects: Path | None = None
 
+    @property
+    def is_missing(self) -> bool:
+        """Whether the database did not exist before the start."""
+        return self._database is not None
+
     def note(self, at: str, section: Any) -> None:
         """Record the paths in an engine's section ``at``. Call it for each engine before they start.
 

@@ -172,6 +172,9 @@ class CloudBucket(CloudBackend):
         url = urlsplit(await self.calls.run(self.place, self.endpoint))
         return url.netloc.rpartition("@")[2] + url.path.rstrip("/")
 
+    async def check_service(self) -> None:
+        """Refuse a service that a gateway cannot write to safely. It may write private test objects."""
+
     async def start(self, store_id: str, *, fresh: bool) -> None:
         if self.as_bucket is None:
             await super().start(store_id, fresh=fresh)

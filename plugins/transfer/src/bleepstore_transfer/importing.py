@@ -16,6 +16,7 @@ from itertools import islice
 from pathlib import Path
 
 from bleepstore.app.lost_store import check_not_lost
+from bleepstore.app.provisioning.configured_buckets import adopt_folder
 from bleepstore.config import minio_volumes
 from bleepstore.config.data_directory import check_writable, local_objects, missing_database
 from bleepstore.exchange import Services
@@ -299,7 +300,10 @@ async def _adopt_all(options: Namespace, upstream: Upstream, report: Report) -> 
 
     async with counting(report, sizes):
         async for name in upstream.buckets():
-            bucket = await find_bucket(services, name, make=not options.dry_run)
+            if options.dry_run:
+                bucket = await services.metadata.bucket(name)
+            else:
+                bucket = await adopt_folder(services, name)
             await for_each(
                 upstream.objects(name, options.prefix), partial(_adopt, options, upstream, report, bucket)
             )

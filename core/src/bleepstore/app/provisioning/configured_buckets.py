@@ -16,7 +16,7 @@ from bleepstore.auth.users.stored_users import StoredUsers
 from bleepstore.config import bucket_references
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
-from bleepstore.metadata import MetadataBusy, MetadataDamaged
+from bleepstore.metadata import BucketRecord, MetadataBusy, MetadataDamaged
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import BucketSettings, ConfigError, Settings, default_of, settable
@@ -90,7 +90,6 @@ def check_buckets(settings: Settings, objects: ObjectStore) -> None:
 async def create_bucket(services: Services, configured: BucketSettings) -> bool:
     """Create a bucket if it is missing. Returns whether it exists. Raises ConfigError."""
     named = NamedBucket.parse(configured.name)
-    documents = {POLICY: configured.initial_policy.encode()} if configured.initial_policy else None
     owner = named.account(services.accounts)
     is_first = owner is None or owner.id == services.accounts.first.id
     refusal = name_refusal(services, named.name, is_first_account=is_first)
@@ -98,7 +97,9 @@ async def create_bucket(services: Services, configured: BucketSettings) -> bool:
         log.warning("buckets: %s was not created: %s; choose another name", configured.name, refusal)
         return False
     try:
-        bucket = await find_bucket(services, named.name, make=True, documents=documents, owner=owner)
+        bucket = await find_bucket(
+            services, named.name, make=True, documents=_documents(configured), owner=owner
+        )
         if bucket is not None:
             await services.objects.restore_bucket(bucket)
     except NotMounted as fault:  # the other buckets can be served
@@ -109,6 +110,26 @@ async def create_bucket(services: Services, configured: BucketSettings) -> bool:
     if bucket is not None:
         is_named(services, "buckets", (configured.name,), bucket)  # it logs a bucket of another owner
     return bucket is not None
+
+
+async def adopt_folder(services: Services, name: str) -> BucketRecord | None:
+    """Find or create the bucket for a folder in the storage, with the owner that its entry names.
+
+    A start cannot create this bucket, because it would look empty. Raises ConfigError.
+    """
+    for configured in configured_buckets(services.settings):
+        named = NamedBucket.parse(configured.name)
+        if named.name == name:
+            owner = named.account(services.accounts)
+            documents = _documents(configured)
+            return await find_bucket(
+                services, name, make=True, documents=documents, owner=owner, is_upstream=True
+            )
+    return await find_bucket(services, name, make=True, is_upstream=True)
+
+
+def _documents(configured: BucketSettings) -> dict[str, bytes]:
+    return {POLICY: configured.initial_policy.encode()} if configured.initial_policy else {}
 
 
 async def warn_of_keys(services: Services, *, key_file: bool) -> None:

@@ -36,6 +36,7 @@ from bleepstore.metadata.commands import (
     Content,
     CopyObject,
     CopyPart,
+    CreateBucket,
     CreateUpload,
     DeleteObject,
 )
@@ -45,6 +46,7 @@ from bleepstore.objects.checksums import checksummer
 from bleepstore.objects.derived_commands import commit_of_copy, commit_of_part_copy, with_encryption
 from bleepstore.objects.encryption.ciphers import ObjectKey
 from bleepstore.objects.encryption.customer_keys import CustomerKey
+from bleepstore.objects.folder_in_use import FolderInUse
 from bleepstore.objects.gateway import upstream_uploads
 from bleepstore.objects.gateway.engines import Engines, blob_of, target_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
@@ -146,6 +148,34 @@ class GatewayObjects(ObjectStore):
                 "`bleepstore import --claim DIR`, which loses users, tags, ACLs and bucket settings"
             )
         return "check the prefix, or take the objects back with `bleepstore import --claim DIR`"
+
+    # --- buckets --------------------------------------------------------------------------------------
+
+    async def create_bucket(self, command: CreateBucket) -> BucketRecord:
+        """Create a bucket, unless the cloud has objects in its folder. Raises FolderInUse.
+
+        Adopting them here could take hours, and would put them under the new bucket's ACL and rules.
+        """
+        if not self.is_watched and await self.has_objects(command.name):
+            if self.metadata.replicated:
+                await self.metadata.current()
+            # Another client may have just created the bucket and written to it. The engine reports that.
+            if await self.metadata.bucket(command.name) is None:
+                raise FolderInUse(
+                    f"the cloud already has objects in the folder {command.name}/. To make it a bucket, run "
+                    f"`bleepstore import --bucket {command.name} DIR`"
+                )
+        return await super().create_bucket(command)
+
+    async def has_objects(self, bucket: str) -> bool:
+        """Like :meth:`has_folder`, but the empty object that only marks the folder does not count."""
+        cloud = cloud_of(self._upstream)
+        if cloud is None or cloud.as_bucket is not None:
+            return await self.has_folder(bucket)
+        async for page in cloud.entries(bucket):
+            if page:
+                return True
+        return False
 
     async def has_folder(self, bucket: str) -> bool:
         """Whether the cloud has anything below the name of a bucket. Raises StorageFault."""

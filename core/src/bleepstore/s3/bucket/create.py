@@ -28,6 +28,7 @@ from bleepstore.http.rehearsal_hooks import RegionalEndpoints
 from bleepstore.metadata import BucketRecord, Reason, Refused
 from bleepstore.metadata.commands import CreateBucket
 from bleepstore.metadata.default_retention import OBJECT_LOCK
+from bleepstore.objects.folder_in_use import FolderInUse
 from bleepstore.objects.name_rules import check_bucket_name
 from bleepstore.s3.authorization import authorize_bucket
 from bleepstore.s3.bucket.bucket_tagging import BUCKET_TAGGING
@@ -112,6 +113,9 @@ async def _create(x: Exchange, command: CreateBucket) -> None:
         await _refuse_existing_folder(x, command)
         try:
             await x.services.objects.create_bucket(command)
+        except FolderInUse as fault:
+            message = f"The bucket was not created, because {fault} on the server."
+            raise S3Error("BucketAlreadyExists", message, BucketName=command.name) from fault
         except Refused as refusal:
             if refusal.reason is not Reason.BUCKET_EXISTS:
                 raise
@@ -131,7 +135,10 @@ async def _refuse_existing_folder(x: Exchange, command: CreateBucket) -> None:
     from bleepstore.objects.gateway.gateway import GatewayObjects  # a local store does not load it
 
     if isinstance(services.objects, GatewayObjects) and await services.objects.has_folder(command.name):
-        message = "The cloud already has a folder with this name. Only the root account can make it a bucket."
+        message = (
+            "The cloud already has a folder with this name. The operator can make it a bucket with "
+            f"`bleepstore import --bucket {command.name} DIR`."
+        )
         raise S3Error("BucketAlreadyExists", message, BucketName=command.name)
 
 
