@@ -1,13 +1,9 @@
 """The store of a served cloud bucket: its recorded URL, its mode, and the commands that open it."""
 
-import shlex
-
 import pytest
 
-from tests.modes.gateways.foreign import PART, Held
+from tests.modes.gateways.foreign import Held
 from tests.modes.gateways.used_buckets import (
-    AZURE,
-    GOOGLE,
     MARKER,
     ONCE,
     S3,
@@ -19,11 +15,9 @@ from tests.modes.gateways.used_buckets import (
     status_code,
     status_of,
 )
-from tests.support.code_blocks import DOCS
 from tests.support.commands import run
 from tests.support.emulators import faulty_http
 from tests.support.emulators.upstreams import BUCKET, UPSTREAMS
-from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -170,37 +164,6 @@ def test_restored_store_keeps_its_url_and_tags(used, tagged, tmp_path, scheme):
     trial.run("restore", then=[*backup, "--trial"])
     assert tags_of(scanned(trial)) == TAGS
     assert status_code(trial.s3.delete_object, Bucket=BUCKET, Key="a") == 403
-
-
-@pytest.mark.parametrize("emulator", [GOOGLE, AZURE], indirect=True)
-def test_recipe_of_the_manual_moves_a_bucket_into_a_local_store(used, tmp_path):
-    large = Held(bytes(PART + 1), "image/jpeg", metadata={"camera": "x"})
-    used.cloud.put(f"{used.prefix}Photos/img_x1080.jpg", large)
-    used.put("Photos/", b"")
-    recipe = (
-        (DOCS / "operate/gateways.md").read_text().partition("### Move a bucket")[2].partition("\n## ")[0]
-    )
-    lines = recipe.splitlines()
-    serve, *steps = (line for line in lines if line.startswith("bleepstore "))
-    (exports,) = (line for line in lines if line.startswith("export "))
-    environ = dict(word.split("=") for word in exports.split()[1:])
-
-    options = serve.replace("gs://my-bucket", used.url).split()[3:]
-    gateway = scanned(used.served("--as-bucket", "my-bucket", *options, prelude=ONCE))
-    used.put("after the last scan")
-    environ |= gateway.environ
-    local = ServerProcess(tmp_path / "local")
-    used.servers.append(local)
-    places = {"./state": gateway.data, "./data": local.data, "http://127.0.0.1:9000": gateway.url}
-    for step in steps:
-        words = [places.get(word, word) for word in shlex.split(step)[1:]]
-        run(*words, environ=environ, status=1 if words[0] == "rescan" else 0)  # it reports the new object
-
-    assert keys_of(local.start(), "my-bucket") == {"Photos/", "Photos/img_x1080.jpg", "after the last scan"}
-    moved = local.s3.get_object(Bucket="my-bucket", Key="Photos/img_x1080.jpg")
-    assert moved["Body"].read() == large.body
-    assert moved["ContentType"] == large.content_type
-    assert moved["Metadata"] == large.metadata
 
 
 def test_backup_into_the_served_bucket_is_refused(used, tagged, tmp_path):

@@ -47,6 +47,8 @@ class Unserved(NamedTuple):
 
     name: str
     cause: str
+    is_folder: bool = False
+    """Whether it only stands for a folder, and has no data."""
 
     @property
     def key(self) -> str:

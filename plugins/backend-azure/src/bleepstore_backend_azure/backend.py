@@ -228,7 +228,7 @@ class AzureBackend(AzureContainer):
                 if names.order(name) <= names.order(after):  # some services ignore ``start_from``
                     continue
                 if self.is_directory_stub(name, item.size, item.metadata):
-                    entries.append((Unserved(name, DIRECTORY_STUB), 0))
+                    entries.append((Unserved(name, DIRECTORY_STUB, is_folder=True), 0))
                 else:
                     described = objects.describe(name, self.key_of(name), item)
                     entries.append((described or name, item.size))

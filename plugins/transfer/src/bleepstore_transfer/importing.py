@@ -44,6 +44,8 @@ from bleepstore_transfer.store_folders import is_data_directory, was_served
 from bleepstore_transfer.tree_source import TreeSource, has_only_objects
 from bleepstore_transfer.verifying import verify_stored
 
+CLOUD_SCHEMES = ("gs://", "az://")
+SCHEMES = (s3_endpoint.SCHEME, *CLOUD_SCHEMES)
 NEEDS_SOURCE = "only a gateway can import without a SOURCE: specify a directory or s3://..."
 NO_SETTINGS = "--settings needs whole buckets on another S3 server as SOURCE: s3://[BUCKET]"
 WITHOUT_METADATA = (
@@ -53,7 +55,10 @@ WITHOUT_METADATA = (
 
 
 def configure(parser: ArgumentParser) -> None:
-    text = "a directory of buckets, or s3://[BUCKET[/PREFIX]] (default: the cloud behind a gateway)"
+    text = (
+        "a directory of buckets, s3://[BUCKET[/PREFIX]], gs://BUCKET[/PREFIX] or az://CONTAINER[/PREFIX] "
+        "(default: the cloud behind a gateway)"
+    )
     parser.add_argument("source", nargs="?", metavar="SOURCE", help=text)
     parser.add_argument(
         "--into", type=whole_bucket, metavar="BUCKET", help="import all of SOURCE into this bucket"
@@ -77,7 +82,7 @@ def _arrange(options: Namespace) -> None:
     word: str | None = options.directory
     if word is None or options.source is not None:
         return
-    cannot_be_store = word.startswith(s3_endpoint.SCHEME) or _is_no_store(Path(word))
+    cannot_be_store = word.startswith(SCHEMES) or _is_no_store(Path(word))
     if options.config is not None:
         is_source = cannot_be_store or options.into  # --into needs a SOURCE
     else:
@@ -92,7 +97,7 @@ def run(options: Namespace) -> int:
     _check(options)
     work = partial(_import, options)
     preview = partial(_preview, options)
-    if options.source is not None and not _is_from_server(options):
+    if options.source is not None and not options.source.startswith(SCHEMES):
         remedy = "upload files with `aws s3 sync`, or import from a running server with s3://"
         reason = system.not_on_windows("import from a folder or a MinIO volume", remedy)
         if reason:
@@ -133,11 +138,6 @@ def _check(options: Namespace) -> None:
     """Check that the options fit together. Raises CommandFailed."""
     if options.claim and options.dry_run:
         raise CommandFailed("--claim and --dry-run cannot be used together")
-    if options.source is not None and options.source.startswith(("gs://", "az://")):
-        raise CommandFailed(
-            f"{options.source}: cannot be imported directly: serve it with --files, and import from that "
-            'server. See "Move a bucket into a local store" in the manual'
-        )
     if options.replica and options.overwrite:
         raise CommandFailed(
             "--replica and --overwrite cannot be used together: replicas never replace versions"
@@ -150,7 +150,7 @@ def _check(options: Namespace) -> None:
         raise CommandFailed("--replica needs another S3 server as SOURCE: s3://[BUCKET[/PREFIX]]")
     if options.settings_too:
         has_url_prefix = _is_from_server(options) and _place(options).prefix
-        if options.source is None or has_url_prefix:
+        if options.source is None or options.source.startswith(CLOUD_SCHEMES) or has_url_prefix:
             raise CommandFailed(NO_SETTINGS)
 
 
@@ -196,8 +196,8 @@ def _check_tree(root: Path, store: str) -> None:
 def _check_directory(options: Namespace) -> None:
     """Refuse a source in the place of the data directory: it would become one. Raises CommandFailed."""
     folder = Path(options.directory)
-    if options.directory.startswith(s3_endpoint.SCHEME):
-        raise CommandFailed("the data directory must come first: bleepstore import DIR s3://...")
+    if options.directory.startswith(SCHEMES):
+        raise CommandFailed(f"the data directory must come first: bleepstore import DIR {options.directory}")
     if _is_no_store(folder):
         if not is_plugin_source(options, folder):
             _check_tree(folder, "DIR")
@@ -339,6 +339,10 @@ async def _copy(options: Namespace, services: Services, report: Report, with_own
 
 
 def _source(options: Namespace, report: Report) -> Source:
+    if options.source.startswith(CLOUD_SCHEMES):
+        from bleepstore_transfer.cloud_source import CloudSource
+
+        return CloudSource(options, report)
     if not _is_from_server(options):
         return TreeSource(Path(options.source), options.into, report)
     from bleepstore_transfer.endpoint_source import EndpointSource

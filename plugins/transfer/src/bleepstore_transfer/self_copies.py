@@ -19,6 +19,7 @@ from bleepstore.upkeep.upstream_listing import gateway_of
 from bleepstore_transfer.import_sources import Source
 from bleepstore_transfer.s3_endpoint import SCHEME, BucketPrefix, Endpoint, parse_url
 from bleepstore_transfer.store_markers import PRIVATE_FOLDER, gateway_at
+from bleepstore_transfer.tree_source import TreeSource
 
 _AWS_HOST = re.compile(r"s3[.-](?:[\w-]+\.)*amazonaws\.com")
 _ACCESS_POINT_SUFFIX = "-s3alias"
@@ -28,7 +29,7 @@ async def check_import(options: Namespace, services: Services, source: Source) -
     """Check that no destination of an import is inside its source. Raises CommandFailed."""
     if options.source.startswith(SCHEME):
         await _check_server_import(options, services, source)
-    elif services.settings.storage.backend == "files":
+    elif services.settings.storage.backend == "files" and isinstance(source, TreeSource):
         names = [name async for name in source.buckets(options.bucket)]
         _check_folder_import(options, services, names)
 
