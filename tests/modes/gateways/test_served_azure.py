@@ -1,12 +1,13 @@
 """A served container with things that only Azure has, such as directory stubs, snapshots and leases."""
 
 import pytest
-from azure.storage.blob import BlobServiceClient, ContentSettings
+from azure.storage.blob import BlobServiceClient, ContainerClient, ContentSettings
 from botocore.exceptions import ClientError
 
 from tests.modes.gateways.foreign import Held
-from tests.modes.gateways.used_buckets import AZURE, keys_of, refusal, scanned, status_code, status_of
+from tests.modes.gateways.used_buckets import AZURE, MARKER, keys_of, refusal, scanned, status_code, status_of
 from tests.support.emulators import faulty_http
+from tests.support.emulators.azure_namespace import with_directories
 from tests.support.emulators.upstreams import BUCKET
 from tests.support.waiting import wait_for
 
@@ -14,6 +15,9 @@ pytestmark = [pytest.mark.system, pytest.mark.parametrize("emulator", [AZURE], i
 
 FOLDER = {"hdi_isfolder": "true"}
 THEIRS = {"Bucket": BUCKET, "Key": "theirs"}
+NOT_ALLOWED = faulty_http.refused(
+    403, "AuthorizationPermissionMismatch", x_ms_error_code="AuthorizationPermissionMismatch"
+)
 WRONG_MD5 = ContentSettings(content_md5=bytearray(16))
 
 
@@ -82,6 +86,26 @@ def test_hierarchical_namespace_can_only_be_read(used, proxy):
     assert "--read-only" in refusal(used.served(endpoint=proxy.endpoint))
     assert used.names() == set()
     scanned(used.served("--read-only", endpoint=proxy.endpoint))
+
+
+@pytest.mark.parametrize("as_bucket", [None, BUCKET])
+def test_hierarchical_namespace_is_found_without_the_account_information(used, as_bucket):
+    connection = used.upstream.environ["AZURE_STORAGE_CONNECTION_STRING"]
+    with (
+        ContainerClient.from_connection_string(connection, BUCKET) as container,
+        with_directories(used.endpoint, container) as account,
+    ):
+        account.arm(NOT_ALLOWED, times=100, target="restype=account")
+        gateway = used.gateway(as_bucket=as_bucket, endpoint=account.endpoint)
+        assert "hierarchical namespace" in refusal(gateway)
+        assert "hierarchical namespace" in gateway.run("import", status=2)
+    assert used.names() == set()
+
+
+def test_flat_namespace_is_found_without_the_account_information(used, proxy):
+    proxy.arm(NOT_ALLOWED, times=100, target="restype=account")
+    used.gateway(endpoint=proxy.endpoint).start()
+    assert used.names() == {MARKER}
 
 
 def test_start_fails_if_an_outage_hides_the_kind_of_namespace(used, proxy):

@@ -15,6 +15,7 @@ from typing import Any, cast
 from bleepstore.config.served_bucket import (
     RECORD_COPY,
     ServedBucket,
+    cloud_url,
     configured_bucket,
     other_place_error,
 )
@@ -22,12 +23,14 @@ from bleepstore.exchange import Services
 from bleepstore.interprocess.status_files import write_status_file
 from bleepstore.metadata import MetadataEngine, Refused
 from bleepstore.metadata._served_bucket import RecordServedBucket
+from bleepstore.objects.gateway.bucket_objects import MAY_ONLY_READ
 from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.gateway.ownership import matching_share, sample_rows
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.storage import OutOfSpace, StorageBackend, StoreMismatch
+from bleepstore.storage import AccessRefused, OutOfSpace, StorageBackend, StoreMismatch
 from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of, served_cloud
+from bleepstore.storage._order_probe import check_order
 from bleepstore.upkeep.missing_buckets import find_bucket
 
 log = logging.getLogger("bleepstore")
@@ -149,6 +152,12 @@ async def check_cloud(
         return
     try:
         await cloud.check_service()
+        if is_served:  # a gateway with many buckets lists its rows
+            await check_order(cloud, cloud_url(settings) or "")
+    except AccessRefused as fault:
+        if is_served:
+            raise AccessRefused(f"{fault}; {MAY_ONLY_READ}") from fault
+        raise
     except OutOfSpace as fault:
         if owner is None:
             raise

@@ -117,6 +117,9 @@ class Serve(Launcher):
 
     def _read_url(self, url: str) -> tuple[str, dict[str, Any]]:
         """The backend of a URL, and the settings that it gives. Raises ConfigError."""
+        from bleepstore.config.served_bucket_checks import check_s3_url
+
+        check_s3_url(url)
         hook = discover_plugins(self._options.config, lenient=False).manager.hook
         installed = [spec for specs in hook.bleepstore_storage_backends() for spec in specs]
         servable = [spec for spec in installed if spec.name in (*CLOUDS, FILES)]

@@ -71,6 +71,8 @@ class Page(NamedTuple):
 
 class CloudBucket(CloudBackend):
     _max_name_length: int
+    test_folder: str
+    """The private folder for test objects, which upkeep cleans. It ends in a slash."""
     sorts_utf16 = False
     """Whether listings compare UTF-16 code units, and not UTF-8 bytes."""
 
@@ -96,6 +98,14 @@ class CloudBucket(CloudBackend):
     @abstractmethod
     def list_page(self, begins: str, start: str, marker: str | None, size: int, *, by_folder: bool) -> Page:
         """Send one list request. All names are full names. The page may include ``start`` itself."""
+
+    @abstractmethod
+    def write_test_object(self, name: str) -> None:
+        """Write an empty object in :attr:`test_folder`."""
+
+    @abstractmethod
+    def delete_test_object(self, name: str) -> None:
+        """Delete such an object, if it exists."""
 
     # --- names ------------------------------------------------------------------------------------------
 
@@ -175,7 +185,7 @@ class CloudBucket(CloudBackend):
         return url.netloc.rpartition("@")[2] + url.path.rstrip("/")
 
     async def check_service(self) -> None:
-        """Refuse a service that a gateway cannot write to safely. It may write private test objects."""
+        """Refuse a service on which one key could replace another. It may write test objects."""
 
     async def start(self, store_id: str, *, fresh: bool) -> None:
         if self.as_bucket is None:

@@ -59,6 +59,7 @@ MIN_FREE = MIB
 
 class AwsBackend(AwsBucket):
     repeats_tokens = True
+    test_folder = names.PROBES
     encryption_algorithms = ALGORITHMS
 
     # --- the store ------------------------------------------------------------------------------------
@@ -74,6 +75,12 @@ class AwsBackend(AwsBucket):
 
     def write_marker(self, content: bytes, *, expect: str | None) -> None:
         self.upstream.write(names.STORE, content, expect)
+
+    def write_test_object(self, name: str) -> None:
+        self.upstream.write(name, b"")
+
+    def delete_test_object(self, name: str) -> None:
+        self.upstream.client.delete_object(**self.upstream.at(name))
 
     def new_marker(self, store_id: str) -> dict[str, Any]:
         self.honoured = self._probe()

@@ -19,7 +19,7 @@ import time
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from azure.core.exceptions import HttpResponseError
+from azure.core.exceptions import ResourceNotFoundError
 from azure.storage.blob import (
     BlobProperties,
 )
@@ -29,7 +29,6 @@ from bleepstore.storage import (
     Damaged,
     Target,
     TokenMismatch,
-    Unavailable,
     Unsupported,
     UpstreamEncryption,
 )
@@ -47,7 +46,6 @@ from bleepstore_backend_azure.client import at, token_of
 from bleepstore_backend_azure.container import DIRECTORY_STUB, AzureContainer
 from bleepstore_backend_azure.copying import AzureCopy
 from bleepstore_backend_azure.encryption import SSE_KMS, SSE_S3, encryption_of, scope_of
-from bleepstore_backend_azure.faults import kind
 from bleepstore_backend_azure.multipart import (
     AzureAssembly,
     AzurePart,
@@ -55,6 +53,7 @@ from bleepstore_backend_azure.multipart import (
     can_copy_from_url,
     private_name,
 )
+from bleepstore_backend_azure.namespace import is_hierarchical
 from bleepstore_backend_azure.publishing import drop, is_dropped, remove
 from bleepstore_backend_azure.reading import AzureReader
 from bleepstore_backend_azure.staging import AzureBody
@@ -67,6 +66,7 @@ STALE_SECONDS = 24 * 3600
 
 class AzureBackend(AzureContainer):
     encryption_algorithms = frozenset((SSE_S3, SSE_KMS))
+    test_folder = f"{names.STAGING}/"
 
     # --- the store ------------------------------------------------------------------------------------
 
@@ -76,21 +76,21 @@ class AzureBackend(AzureContainer):
     def write_marker(self, content: bytes, *, expect: str | None) -> None:
         self.blob(names.STORE).upload_blob(content, overwrite=True, **at(expect))
 
-    async def start(self, store_id: str, *, fresh: bool) -> None:
-        if self.as_bucket is not None and await self.calls.run(self.place, self._is_hierarchical):
-            raise Unsupported(
-                f"{self.place}: the account has a hierarchical namespace, in which different keys can reach "
-                "the same blob: serve it with --read-only"
-            )
-        await super().start(store_id, fresh=fresh)
+    def write_test_object(self, name: str) -> None:
+        self.blob(name).upload_blob(b"", overwrite=True)
 
-    def _is_hierarchical(self) -> bool:
-        try:
-            return bool(self.container.get_account_information().get("is_hns_enabled"))
-        except HttpResponseError as error:
-            if kind(error) is Unavailable:
-                raise
-            return False  # the listed permissions need not allow "Get Account Information"
+    def delete_test_object(self, name: str) -> None:
+        with contextlib.suppress(ResourceNotFoundError):
+            self.blob(name).delete_blob()
+
+    async def check_service(self) -> None:
+        if await self.calls.run(self.place, is_hierarchical, self):
+            raise Unsupported(
+                f"{self.place}: the account has a hierarchical namespace, in which different keys such as "
+                "a/b and a//b reach the same blob, so a gateway cannot write there: use an account with a "
+                "flat namespace, serve the container with --files and --read-only, or copy it into a local "
+                "store with the import command"
+            )
 
     async def stop(self) -> None:
         """Wait for running calls, then close the connections."""

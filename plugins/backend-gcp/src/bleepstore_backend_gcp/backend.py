@@ -51,6 +51,7 @@ STALE_SECONDS = 24 * 3600
 
 class GcpBackend(GcpBucket):
     encryption_algorithms = frozenset((SSE_S3, SSE_KMS))
+    test_folder = names.STAGING
 
     # --- the store ------------------------------------------------------------------------------------
 
@@ -68,6 +69,12 @@ class GcpBackend(GcpBucket):
     def write_marker(self, content: bytes, *, expect: str | None) -> None:
         marker = self.item(names.STORE)
         marker.upload_from_string(content, **at(expect), **Attempts(self.section).arguments)
+
+    def write_test_object(self, name: str) -> None:
+        self.item(name).upload_from_string(b"", **Attempts(self.section).arguments)
+
+    def delete_test_object(self, name: str) -> None:
+        self.remove(name)
 
     async def stop(self) -> None:
         """Wait for running calls, then close the connections."""

@@ -37,6 +37,8 @@ from bleepstore.storage import (
 )
 from bleepstore.storage._cloud_bucket import READ_ONLY, CloudBucket, ReadOnlyBucket, is_private, served_cloud
 
+MAY_ONLY_READ = "if these credentials can only read, add --read-only"
+
 
 class BucketGateway(Gateway):
     async def exists(self, bucket: BucketRecord, key: str) -> bool:
@@ -98,7 +100,7 @@ class BucketObjects(GatewayObjects):
         except AccessRefused as error:
             if self.is_read_only or not await self._can_list():
                 raise
-            raise AccessRefused(f"{error}; if these credentials can only read, add --read-only") from error
+            raise AccessRefused(f"{error}; {MAY_ONLY_READ}") from error
 
     async def _can_list(self) -> bool:
         try:
