@@ -241,3 +241,7 @@ def test_iso_time_needs_an_offset_and_a_year_that_can_be_sent_back(text: str, ti
 @pytest.mark.parametrize(("raw", "value"), [("a%2Fb", "a/b"), ("a%252Fb", "a%2Fb"), ("%2f+%2B", "/ +")])
 def test_query_is_decoded_once(raw: str, value: str) -> None:
     assert parse_query(f"name={raw}") == {"name": value}
+
+
+def test_metadata_name_that_a_gateway_recorded_with_capitals_is_sent_in_lower_case() -> None:
+    assert metadata_headers({"Author": "Ann"}) == {"x-amz-meta-author": "Ann"}

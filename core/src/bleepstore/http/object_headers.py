@@ -166,9 +166,14 @@ def _check_size(metadata: Mapping[str, str], maximum: int) -> None:
         raise S3Error("MetadataTooLarge", Size=str(size), MaxSizeAllowed=str(MAX_METADATA_BYTES))
 
 
+def with_lower_names(metadata: Mapping[str, str]) -> dict[str, str]:
+    """User metadata as S3 shows it. The row of a gateway can have the capitals of a name in the cloud."""
+    return {name.lower(): value for name, value in metadata.items()}
+
+
 def metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
     """User metadata as reply headers."""
-    return {META + name: _encode_value(value) for name, value in metadata.items()}
+    return {META + name.lower(): _encode_value(value) for name, value in metadata.items()}
 
 
 def utf8_metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
@@ -176,7 +181,7 @@ def utf8_metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
     headers = metadata_headers(metadata)
     for name, value in metadata.items():
         if value.isprintable() and value == value.strip():
-            headers[META + name] = value.encode().decode("latin-1")
+            headers[META + name.lower()] = value.encode().decode("latin-1")
     return headers
 
 

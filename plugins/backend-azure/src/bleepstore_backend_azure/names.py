@@ -124,7 +124,7 @@ def order(name: str) -> bytes:
 
 def metadata_out(metadata: Mapping[str, str]) -> dict[str, str]:
     """Escape user metadata. Azure requires names that are C# identifiers. Raises Unsupported."""
-    escaped = {_IN_NAMES.sub(_escape, name): _value_out(value) for name, value in metadata.items()}
+    escaped = {_name_out(name): _value_out(value) for name, value in metadata.items()}
     if "" in escaped:
         raise Unsupported("metadata has an empty name")
     if sum(len(name) + len(value) for name, value in escaped.items()) > METADATA_BYTES:
@@ -134,7 +134,19 @@ def metadata_out(metadata: Mapping[str, str]) -> dict[str, str]:
 
 def metadata_in(metadata: Mapping[str, str | None]) -> dict[str, str]:
     """Restore the user metadata that the client sent. In a listing, the SDK has ``None`` for empty values."""
-    return {_unescape(name): decoded_word(value or "") for name, value in metadata.items()}
+    return {_name_in(name): decoded_word(value or "") for name, value in metadata.items()}
+
+
+def _name_out(name: str) -> str:
+    is_valid = name.isascii() and name.isidentifier()
+    return name if is_valid and _name_in(name) == name else _IN_NAMES.sub(_escape, name)
+
+
+def _name_in(stored: str) -> str:
+    """Undo the escapes of a name. Another program's name, such as ``res_x1080_y720``, only looks escaped."""
+    name = _unescape(stored)
+    fits_in_header = max(name, default="") <= "\xff"
+    return name if fits_in_header and _IN_NAMES.sub(_escape, name) == stored else stored
 
 
 def _value_out(value: str) -> str:

@@ -50,6 +50,7 @@ from bleepstore.objects.folder_in_use import FolderInUse
 from bleepstore.objects.gateway import upstream_uploads
 from bleepstore.objects.gateway.engines import Engines, blob_of, target_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
+from bleepstore.objects.gateway.metadata_names import metadata_of_copy
 from bleepstore.objects.gateway.ownership import BACKUPS, start_with_claim
 from bleepstore.objects.gateway.upstream_body import UpstreamBody, known_checksum
 from bleepstore.objects.gateway.upstream_encryption import is_sse_c, recorded_encryption
@@ -246,13 +247,16 @@ class GatewayObjects(ObjectStore):
         """Copy an object within the cloud if possible, and otherwise through this server."""
         encryption = await self._passed_encryption(bucket, command.properties.attributes.encryption)
         command = with_encryption(command, encryption)
-        target = target_of(bucket.name, command.key, command.properties.attributes)
+        attributes = command.properties.attributes
+        metadata = await metadata_of_copy(self._upstream, source, attributes.metadata)
+        attributes = replace(attributes, metadata=metadata)
+        target = target_of(bucket.name, command.key, attributes)
         staged, fingerprint = await self._copied(
             source,
             0,
             source.size,
             lambda: self._upstream.stage_copy(self._new_id(), blob_of(source), target),
-            NewObject(bucket, command.key, command.properties.attributes),
+            NewObject(bucket, command.key, attributes),
         )
         commit = commit_of_copy(command, Content(size=source.size))
         return await self.gateway.write(bucket, staged, fingerprint, commit)

@@ -19,13 +19,13 @@ shows headers and metadata only to a caller with the key, so they are not compar
 from __future__ import annotations
 
 import logging
-from collections.abc import Mapping
 from dataclasses import replace
 
 from bleepstore.metadata import Attributes, Committed, Deleted, Intent, Reason, Refused
 from bleepstore.metadata.commands import CommitObject, CompleteUpload, Content, DeleteObject, Release
 from bleepstore.metadata.rename_commands import RenameObject
 from bleepstore.objects.gateway.engines import Engines
+from bleepstore.objects.gateway.metadata_names import served_metadata
 from bleepstore.objects.gateway.upstream_changes import adopt
 from bleepstore.objects.gateway.upstream_encryption import as_reported, is_sse_c, result_of
 from bleepstore.storage.native import UpstreamObject
@@ -141,7 +141,7 @@ async def _succeeded(
     if is_sse_c(requested):
         return upstream.token != intent.token
     has_same_headers = dict(upstream.headers) == dict(announced.headers)
-    return has_same_headers and _lower(upstream.metadata) == _lower(announced.metadata)
+    return has_same_headers and served_metadata(upstream.metadata) == served_metadata(announced.metadata)
 
 
 async def _intended_attributes(
@@ -151,8 +151,3 @@ async def _intended_attributes(
         return command.properties.attributes
     _, upload = await engines.metadata.upload(intent.bucket_name, command.key, command.upload)
     return None if upload is None else upload.properties.attributes
-
-
-def _lower(metadata: Mapping[str, str]) -> dict[str, str]:
-    # Names of user metadata are case-insensitive in S3, and some clouds change their case.
-    return {name.lower(): value for name, value in metadata.items()}

@@ -158,5 +158,5 @@ async def _readable_headers(x: Exchange, event: Event) -> tuple[tuple[str, str],
     if not await may_read_headers(x, record, version):
         return None
     attributes = record.attributes
-    user_metadata = {f"x-amz-meta-{name}": value for name, value in attributes.metadata.items()}
+    user_metadata = {f"x-amz-meta-{name.lower()}": value for name, value in attributes.metadata.items()}
     return tuple(sorted({**user_metadata, **attributes.headers}.items()))

@@ -12,6 +12,7 @@ from contextlib import suppress
 
 from bleepstore.auth.policies.object_permissions import READ_OBJECT
 from bleepstore.exchange import Exchange
+from bleepstore.http.object_headers import with_lower_names
 from bleepstore.metadata import Listing, ObjectEntry, ObjectRecord, VersionEntry
 from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.objects.current_rows import current_row, describes
@@ -86,7 +87,7 @@ async def _details(x: Exchange, entry: ObjectEntry | VersionEntry) -> ObjectDeta
     is_readable = await may_read_headers(x, record, version)
     return ObjectDetails(
         headers=await _headers(x, record) if is_readable else {},
-        metadata=attributes.metadata if is_readable else {},
+        metadata=with_lower_names(attributes.metadata) if is_readable else {},
         tags="" if tags is None else tags.decode(),
     )
 
