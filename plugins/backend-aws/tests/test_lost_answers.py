@@ -102,6 +102,8 @@ async def test_listing_decides_what_a_refused_head_does_not(
     blob = await put(storage, key="key")
     await put(storage, key="key-2")
     faults.arm(refused(status), times=99, method="HEAD")
+    if status == 400:
+        faults.arm(refused(400, "InvalidRequest"), header="range")  # the reply for an object with SSE-C
     found = await storage.stat(blob.name)
     assert found is not None
     assert found.key == "key"
@@ -109,7 +111,7 @@ async def test_listing_decides_what_a_refused_head_does_not(
     assert found.size == blob.size
     if status == 400:
         assert await storage.stat("bucket/ke") is None
-        faults.arm(refused(400, "XMinioInvalidObjectName"), method="GET", target="list-type")
+        faults.arm(refused(400, "XMinioInvalidObjectName"), header="range")
         assert await storage.stat("bucket/a//b") is None
     else:
         with pytest.raises(BackendFailed):

@@ -44,6 +44,6 @@ async def test_read_that_the_service_decompresses_names_the_remedy(packed, fault
         request.handler.wfile.write(head.encode() + BODY)
         request.handler.close_connection = True
 
-    faults.arm(decompress, method="GET")
+    faults.arm(decompress, times=2, method="GET")
     with pytest.raises(Unsupported, match="no-transform"):
         await read(packed)

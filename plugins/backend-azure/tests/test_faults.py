@@ -115,7 +115,7 @@ async def test_error_is_its_fault(
     faults.disarm()
     staged = await stage(storage, b"refused")
     faults.arm(refused(status, code), times=2, method="PUT")
-    with pytest.raises(fault):
+    with pytest.raises(Unsupported if code == "BlobArchived" else fault):
         await staged.publish()
     faults.disarm()
     await staged.discard()

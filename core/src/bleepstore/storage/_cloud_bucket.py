@@ -13,8 +13,8 @@ from __future__ import annotations
 
 import contextlib
 from abc import abstractmethod
-from collections.abc import AsyncIterator, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol, TypeAlias
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from typing import Any, NamedTuple, Protocol, TypeAlias, TypeVar
 from urllib.parse import urlsplit
 
 from bleepstore.storage._key_aliases import DOT_SEGMENTS, has_dot_segments
@@ -27,7 +27,11 @@ from bleepstore.storage.threads import Calls
 SERVED_VERSION = 2
 """The marker version of a served bucket. Its objects are not below ``BUCKET/``, as in version 1."""
 READ_ONLY = "the cloud bucket is served read-only"
+CONCLUSIVE_STATUSES = (304, 404, 412, 416)
+"""These mean that an object is missing or has changed, unless they come with an unknown error code."""
 NOT_ESCAPED = "the gateway would store this key under an escaped name: rename the object in the cloud"
+
+_T = TypeVar("_T")
 
 
 class NameRules(Protocol):
@@ -92,6 +96,10 @@ class CloudBucket(CloudBackend):
         """The URL of the service, after ``connect``."""
 
     @abstractmethod
+    def stat_blocking(self, name: str) -> UpstreamObject | None:
+        """Do the work of :meth:`stat`. An incomplete reply raises an error."""
+
+    @abstractmethod
     def list_pages(self, begins: str, after: str) -> Iterator[Sequence[Listed]]:
         """List the names with this beginning."""
 
@@ -106,6 +114,27 @@ class CloudBucket(CloudBackend):
     @abstractmethod
     def delete_test_object(self, name: str) -> None:
         """Delete such an object, if it exists."""
+
+    # --- single objects -----------------------------------------------------------------------------------
+
+    async def stat(self, name: str) -> UpstreamObject | None:
+        return await self.calls.run(name, self.stat_blocking, name)
+
+    async def confirm_missing(self, name: str) -> None:
+        """Raise StorageFault unless the service names the object as what :meth:`stat` did not find."""
+
+    def describe_listed(
+        self, name: str, describe: Callable[[], UpstreamObject | None]
+    ) -> UpstreamObject | Unserved | None:
+        """Convert an entry of a listing with ``describe``. A malformed entry does not fail its page."""
+        try:
+            return describe()
+        except Exception as error:
+            cause = f"its entry in the cloud's listing is malformed: {error}"
+        # A client that syncs would take an omitted object for a deleted one.
+        with contextlib.suppress(Exception):
+            return self.stat_blocking(name) or Unserved(name, cause)
+        return Unserved(name, cause)
 
     # --- names ------------------------------------------------------------------------------------------
 
@@ -289,6 +318,17 @@ class ReadOnlyBucket(ReadOnlyCloud):
             return
         except AccessRefused:  # the permissions may exclude only the marker
             await self.cloud.list_once()
+
+
+def if_served(listed: UpstreamObject | Unserved | None) -> UpstreamObject | None:
+    return None if isinstance(listed, Unserved) else listed
+
+
+def required(value: _T | None, field: str) -> _T:
+    """A field of a reply. Raises ValueError, which ``Calls`` turns into a fault that names the object."""
+    if value is None or value == "":
+        raise ValueError(f"the service sent no valid {field}")
+    return value
 
 
 def is_private(name: str) -> bool:

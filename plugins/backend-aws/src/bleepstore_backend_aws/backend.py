@@ -18,7 +18,7 @@ import json
 import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from bleepstore.storage import (
@@ -31,7 +31,7 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
-from bleepstore.storage._cloud_bucket import Page
+from bleepstore.storage._cloud_bucket import Listed, Page, Unserved, if_served
 from bleepstore.storage.native import (
     NativePart,
     NativeStaged,
@@ -40,14 +40,14 @@ from bleepstore.storage.native import (
 )
 
 from bleepstore_backend_aws import names, uploading
-from bleepstore_backend_aws.bucket import ALL_HONOURED, AwsBucket
+from bleepstore_backend_aws.bucket import ALL_HONOURED, AWS, AwsBucket
 from bleepstore_backend_aws.client import MIB, Upstream
 from bleepstore_backend_aws.copying import AwsCopy
 from bleepstore_backend_aws.encryption import ALGORITHMS, SSE_C
 from bleepstore_backend_aws.multipart import AwsAssembly, AwsPart, AwsPartCopy, arguments
 from bleepstore_backend_aws.objects import describe
 from bleepstore_backend_aws.preconditions import Honoured, probe, remove_abandoned
-from bleepstore_backend_aws.publishing import state
+from bleepstore_backend_aws.publishing import confirm_missing, state
 from bleepstore_backend_aws.reading import AwsReader
 from bleepstore_backend_aws.staging import AwsBody
 
@@ -69,6 +69,9 @@ class AwsBackend(AwsBucket):
             self.upstream = Upstream(self._section, self.prefix, self.full)
             if self.upstream.client.meta.endpoint_url.startswith("https://"):
                 self.encryption_algorithms = ALGORITHMS | {SSE_C}
+            if self.read_only and self.endpoint() != AWS:
+                # Only a write shows whether ETags are MD5. Some services send others of the same form.
+                self.honoured = replace(self.honoured, etags=False)
 
     def read_marker(self) -> bytes:
         return self.upstream.read(names.STORE)
@@ -160,8 +163,11 @@ class AwsBackend(AwsBucket):
         if self.key_of(name) is not None:
             await self.calls.run(name, self.delete_at, name, token)
 
-    async def stat(self, name: str) -> UpstreamObject | None:
-        existing = await self.calls.run(name, state, self.upstream, name)
+    async def confirm_missing(self, name: str) -> None:
+        await self.calls.run(name, confirm_missing, self.upstream, name)
+
+    def stat_blocking(self, name: str) -> UpstreamObject | None:
+        existing = state(self.upstream, name)
         if existing is None:
             return None
         return describe(name, self.key_of(name), existing, existing, digests=self.honoured.etags)
@@ -229,20 +235,22 @@ class AwsBackend(AwsBucket):
         reply = self.upstream.client.list_objects_v2(
             Bucket=self.upstream.bucket, Prefix=begins, MaxKeys=size, **arguments
         )
-        objects = []
-        for entry in reply.get("Contents", ()):
-            name = self.short(entry["Key"])
-            objects.append((entry["Key"], describe(name, self.key_of(name), entry, reply, digests=False)))
+        entries = reply.get("Contents", ())
+        objects = [(entry["Key"], if_served(self._listed(entry, reply))) for entry in entries]
         folders = [folder["Prefix"] for folder in reply.get("CommonPrefixes", ())]
         return Page(objects, folders, reply["NextContinuationToken"] if reply["IsTruncated"] else None)
 
-    def list_pages(self, begins: str, after: str) -> Iterator[list[tuple[UpstreamObject | str, int]]]:
+    def list_pages(self, begins: str, after: str) -> Iterator[list[Listed]]:
         """List objects in the order of the service. AWS orders keys by their UTF-8 bytes."""
         more = {"StartAfter": self.full(after)} if after else {}
         for page in self.upstream.pages(begins, **more):
-            entries = []
+            entries: list[Listed] = []
             for entry in page.get("Contents", ()):
-                name = self.short(entry["Key"])
-                described = describe(name, self.key_of(name), entry, page, digests=self.honoured.etags)
-                entries.append((described or name, entry["Size"]))
+                described = self._listed(entry, page)
+                entries.append((described or self.short(entry["Key"]), entry.get("Size", 0)))
             yield entries
+
+    def _listed(self, entry: Mapping[str, Any], page: Mapping[str, Any]) -> UpstreamObject | Unserved | None:
+        name = self.short(entry["Key"])
+        place = self.key_of(name)
+        return self.describe_listed(name, lambda: describe(name, place, entry, page, digests=False))

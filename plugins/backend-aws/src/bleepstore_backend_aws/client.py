@@ -6,6 +6,7 @@ import base64
 import contextlib
 import functools
 import hashlib
+import re
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -15,11 +16,13 @@ import boto3
 import botocore
 from bleepstore import __version__
 from bleepstore.storage import BackendFailed
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage._stalls import measure_stalls
 from botocore.config import Config
 from botocore.credentials import RefreshableCredentials
 from botocore.exceptions import BotoCoreError, CredentialRetrievalError
 
+from bleepstore_backend_aws.decompression import WEAK, accept_gzip_on_request
 from bleepstore_backend_aws.proxy_replies import detect_proxy_replies
 from bleepstore_backend_aws.settings import AwsBackupSettings, AwsSettings
 from bleepstore_backend_aws.shortcuts import use_shortcuts
@@ -37,7 +40,9 @@ WRITE_INTERVAL = 1.1
 """Seconds between two writes of a name. Cloudflare R2 answers 429 to more than one a second ("Limits")."""
 MIN_POOL = 32
 """Idle connections that a client keeps, even with fewer threads: an open download holds one between calls."""
-_WITH_EXPIRES = ("PutObject", "CreateMultipartUpload", "CopyObject")
+_NEW_OBJECTS = ("PutObject", "CreateMultipartUpload", "CopyObject")
+"""The operations that set the headers of an object."""
+_MALFORMED_SIZE = re.compile(rb"<Size>(?!\d+<)[^<]*</Size>|<Size ?/>")
 
 
 class Upstream:
@@ -101,7 +106,8 @@ class Upstream:
         """The names with this beginning of objects from before a time, in seconds since 1970."""
         for page in self.pages(begins):
             for entry in page.get("Contents", ()):
-                if entry["LastModified"].timestamp() < time:
+                modified = entry.get("LastModified")
+                if modified is not None and modified.timestamp() < time:
                     yield entry["Key"].removeprefix(self.prefix)
 
     def alone(self, name: str) -> threading.Lock:
@@ -130,8 +136,8 @@ def quoted(token: str) -> str:
 
 
 def token_of(etag: str | None) -> str:
-    """The token of an entity tag. Some services send it without quotes."""
-    return (etag or "").strip('"')
+    """The token of an entity tag. Some services send it without quotes. Raises ValueError if it is empty."""
+    return required((etag or "").removeprefix(WEAK).strip('"'), "ETag")
 
 
 def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any:
@@ -165,18 +171,19 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
     pool_classes.update(measure_stalls(pool_classes))
     client.meta.events.register("after-call.s3", functools.partial(_check_renewal, session))
     client.meta.events.register_last("before-call.s3", _send_at_once)
+    client.meta.events.register("before-parse.s3.ListObjectsV2", _drop_malformed_sizes)
+    accept_gzip_on_request(client)
     detect_proxy_replies(client)
     use_fast_parser(client)
     use_signer(client)
     use_shortcuts(client)
-    for operation in _WITH_EXPIRES:
-        client.meta.events.register(f"before-parameter-build.s3.{operation}", _take_expires)
+    for operation in _NEW_OBJECTS:
+        event = f"before-parameter-build.s3.{operation}"
+        client.meta.events.register(event, functools.partial(_ask_for_encryption, section))
+        client.meta.events.register(event, _take_expires)
         client.meta.events.register(f"before-call.s3.{operation}", _put_expires)
     if isinstance(section, AwsBackupSettings):
         client.meta.events.register_first("needs-retry.s3", functools.partial(_delay_after_429, section))
-        for operation in ("PutObject", "CreateMultipartUpload"):
-            event = f"before-parameter-build.s3.{operation}"
-            client.meta.events.register(event, functools.partial(_ask_for_encryption, section))
     return client
 
 
@@ -217,11 +224,18 @@ def _delay_after_429(section: AwsSettings, response: Any, attempts: int, **_: An
     return WRITE_INTERVAL * attempts if is_throttled and attempts < section.attempts else None
 
 
-def _ask_for_encryption(section: AwsBackupSettings, params: dict[str, Any], **_: Any) -> None:
-    if section.server_side_encryption != "none" and "ServerSideEncryption" not in params:
-        params["ServerSideEncryption"] = section.server_side_encryption
-        if section.kms_key_id:
-            params["SSEKMSKeyId"] = section.kms_key_id
+def _ask_for_encryption(section: AwsSettings, params: dict[str, Any], **_: Any) -> None:
+    """Add the configured algorithm and key to a write, unless it names its own."""
+    if section.server_side_encryption == "none" or "SSECustomerAlgorithm" in params:
+        return
+    algorithm = params.setdefault("ServerSideEncryption", section.server_side_encryption)
+    if section.kms_key_id and algorithm.startswith("aws:kms"):
+        params.setdefault("SSEKMSKeyId", section.kms_key_id)
+
+
+def _drop_malformed_sizes(response_dict: dict[str, Any], **_: Any) -> None:
+    """Keep the SDK from failing a whole page because of one entry."""
+    response_dict["body"] = _MALFORMED_SIZE.sub(b"", response_dict["body"])
 
 
 def _send_at_once(params: dict[str, Any], **_: Any) -> None:

@@ -21,6 +21,7 @@ from bleepstore.storage import (
     Unavailable,
     Unsupported,
 )
+from bleepstore.storage._cloud_bucket import CONCLUSIVE_STATUSES
 from bleepstore.storage.threads import ACCESS_STATUSES, STATUSES, encryption_refused, fault_of
 from botocore.exceptions import (
     BotoCoreError,
@@ -60,6 +61,7 @@ _CODES: dict[str, type[StorageFault]] = {
     "InvalidObjectState": Unavailable,  # 403: the object is in an archive
     "InvalidPart": BlobMissing,  # 400: the part was replaced
     "InvalidPartOrder": BackendFailed,
+    "InvalidRange": TokenMismatch,  # 416: the object is shorter now
     "InvalidToken": AccessRefused,  # 400
     "KMS.DependencyTimeoutException": Unavailable,
     "KMS.KMSInternalException": Unavailable,
@@ -71,6 +73,7 @@ _CODES: dict[str, type[StorageFault]] = {
     "NoSuchBucket": AccessRefused,
     "NoSuchKey": BlobMissing,
     "NoSuchUpload": BlobMissing,
+    "NotFound": BlobMissing,
     "NotImplemented": Unsupported,
     "OperationAborted": Unavailable,  # 409
     "PreconditionFailed": TokenMismatch,
@@ -83,6 +86,7 @@ _CODES: dict[str, type[StorageFault]] = {
     "SlowDown": Unavailable,
     "Throttling": Unavailable,
     "ThrottlingException": Unavailable,
+    "TokenRefreshRequired": AccessRefused,  # 400
     "TooManyRequests": Unavailable,
     "XAmzContentSHA256Mismatch": Unavailable,  # 400, as BadDigest
     "XMinioAdminBucketQuotaExceeded": OutOfSpace,  # 400 of MinIO
@@ -113,11 +117,15 @@ def faults(what: str) -> Iterator[None]:
         raise fault_of(kind(error), what, _text(error)) from error
     except OSError as error:  # an error of the connection that the SDK does not translate
         raise Unavailable(f"{what}: {error}") from error
+    except StorageFault:
+        raise
+    except Exception as error:  # the response is incomplete, or the SDK cannot parse it
+        raise fault_of(BackendFailed, what, repr(error)) from error
 
 
 def kind(error: Exception) -> type[StorageFault]:
     if isinstance(error, ClientError):
-        fault = _CODES.get(code(error)) or _STATUSES.get(status(error), BackendFailed)
+        fault = _CODES.get(code(error)) or _kind_of_status(error)
         if error.operation_name in _SIGN_IN_OPERATIONS:
             return Unavailable if fault is Unavailable or status(error) >= 500 else AccessRefused
         return EncryptionRefused if fault is not Unavailable and _is_about_encryption(error) else fault
@@ -129,6 +137,12 @@ def kind(error: Exception) -> type[StorageFault]:
         return Unavailable
     no_answer = isinstance(error, ConnectionError | HTTPClientError | HTTPError | IncompleteReadError)
     return Unavailable if no_answer else BackendFailed
+
+
+def _kind_of_status(error: ClientError) -> type[StorageFault]:
+    if has_code(error) and status(error) in CONCLUSIVE_STATUSES:
+        return BackendFailed
+    return _STATUSES.get(status(error), BackendFailed)
 
 
 def _is_about_encryption(error: ClientError) -> bool:
@@ -152,6 +166,10 @@ def _message(error: ClientError) -> str:
 def code(error: Exception) -> str:
     """The error code of S3. It is the status if the response had no body, and ``""`` without a response."""
     return str(error.response.get("Error", {}).get("Code", "")) if isinstance(error, ClientError) else ""
+
+
+def has_code(error: ClientError) -> bool:
+    return code(error) not in ("", str(status(error)))
 
 
 def status(error: ClientError) -> int:

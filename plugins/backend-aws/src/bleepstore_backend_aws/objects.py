@@ -15,6 +15,7 @@ from email.utils import parsedate_to_datetime
 from typing import Any
 
 from bleepstore.storage import Target
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage.names import decoded_word
 from bleepstore.storage.native import UpstreamObject
 
@@ -95,16 +96,18 @@ def describe(
     """
     if place is None:
         return None
-    token = token_of(item["ETag"])
+    token = token_of(item.get("ETag"))
     # Listings do not show whether an object is encrypted.
-    is_listed = "Size" in item
+    is_listed = "Key" in item
+    size = required(item.get("Size" if is_listed else "ContentLength"), "size")
+    required(item.get("LastModified"), "date")
     is_digest = digests and not is_listed and not opaque(item) and _DIGEST.fullmatch(token) is not None
     clock_ahead = _clock_ahead(answer)
     return UpstreamObject(
         name=name,
         bucket=place[0],
         key=place[1],
-        size=item["Size"] if is_listed else item["ContentLength"],
+        size=size,
         token=token,
         fingerprint=token if is_digest else "",
         etag=token if is_digest else None,

@@ -16,10 +16,11 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from bleepstore.storage import BlobMissing, EncryptionRefused, Target, TokenMismatch, Unavailable, Unsupported
+from bleepstore.storage import BlobMissing, EncryptionRefused, Target, TokenMismatch, Unavailable
 from botocore.exceptions import ClientError
 
 from bleepstore_backend_aws.client import Upstream, expecting, quoted, token_of
+from bleepstore_backend_aws.decompression import as_stored
 from bleepstore_backend_aws.faults import CONFLICT, ERRORS, code, kind, may_have_happened, status
 from bleepstore_backend_aws.names import metadata_in
 from bleepstore_backend_aws.objects import headers_in, opaque
@@ -27,9 +28,10 @@ from bleepstore_backend_aws.objects import headers_in, opaque
 MAX_ATTEMPTS = 4
 """Maximum number of attempts while the service reports a conflict with another write."""
 _MAX_RETRY_DELAY = 0.2
-NAME_REFUSED = 400
-REFUSED = (NAME_REFUSED, 403)
-"""Statuses of HeadObject whose reason may be this object: its name, its encryption or a policy."""
+_IMPOSSIBLE_NAME = ("KeyTooLongError", "XMinioInvalidObjectName", "XMinioInvalidResourceName")
+"""Error codes for a name that no object of the service can have."""
+_KEY_REQUIRED = ("InvalidRequest", "InvalidArgument")
+"""Error codes for a read of an object with SSE-C that lacks the key."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -109,38 +111,71 @@ def remove(upstream: Upstream, name: str, token: str | None, *, honoured: bool) 
     except TokenMismatch:
         if state(upstream, name) is not None:
             raise
+        confirm_missing(upstream, name)
 
 
 def state(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
     """The response to HeadObject, or a listing if that is refused; ``None`` if there is no object."""
     try:
-        return dict(upstream.client.head_object(**upstream.at(name)))
+        head = as_stored(upstream.client.head_object, upstream.at(name))
     except ClientError as error:
-        if kind(error) is BlobMissing and code(error) != "NoSuchBucket":
+        if kind(error) is BlobMissing:
             return None
-        if status(error) not in REFUSED:
-            raise
-        listed = _listed(upstream, name)
-        if listed is None and status(error) != NAME_REFUSED:
+        if status(error) == 400:
+            return _state_after_400(upstream, name)
+        listed = _listed(upstream, name) if status(error) == 403 else None
+        if listed is None:
             raise  # MinIO lists no `a/b` while there is an object `a`
-        if listed is not None and status(error) == NAME_REFUSED:  # the name is valid, so a key is missing
-            return {**listed, "SSECustomerAlgorithm": "AES256"}
-    return listed
+        return listed
+
+    token = token_of(head.get("ETag"))
+    if "ContentLength" not in head:
+        listed = _listed(upstream, name)
+        if listed is not None and token_of(listed.get("ETag")) == token:
+            head["ContentLength"] = listed.get("Size")
+    return head
+
+
+def _state_after_400(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
+    """The state of an object whose HeadObject got 400. The cause may be its name, SSE-C or anything else."""
+    error = _error_of_read(upstream, name)
+    if error is None:
+        raise Unavailable(f"{name}: HTTP 400 for HeadObject, although the object can be read")
+    if _is_missing(error):
+        return None
+    listed = _listed(upstream, name) if code(error) in _KEY_REQUIRED else None
+    if listed is None:
+        raise error
+    return {**listed, "SSECustomerAlgorithm": "AES256"}
+
+
+def confirm_missing(upstream: Upstream, name: str) -> None:
+    """Raise an error unless the object is missing. HeadObject also gets 404 if the bucket is."""
+    error = _error_of_read(upstream, name)
+    if error is None:
+        raise Unavailable(f"{name}: HTTP 404 for HeadObject, although the object can be read")
+    if not _is_missing(error):
+        raise error
+
+
+def _error_of_read(upstream: Upstream, name: str) -> ClientError | None:
+    """The error of a GetObject. It has a code, unlike that of a HeadObject."""
+    try:
+        upstream.client.get_object(**upstream.at(name), Range="bytes=0-0")["Body"].close()
+    except ClientError as error:
+        is_empty = status(error) == 416
+        return None if is_empty else error
+    return None
+
+
+def _is_missing(error: ClientError) -> bool:
+    return kind(error) is BlobMissing or code(error) in _IMPOSSIBLE_NAME
 
 
 def _listed(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
-    """The entry of one object in a listing. It has neither headers nor metadata.
-
-    MinIO answers 400 to every call for a name that it cannot store. Listings of some of these names are
-    empty, and for others MinIO answers 400 too.
-    """
+    """The entry of one object in a listing. It has neither headers nor metadata."""
     place = upstream.at(name)
-    try:
-        page = upstream.client.list_objects_v2(Bucket=place["Bucket"], Prefix=place["Key"], MaxKeys=1)
-    except ClientError as error:
-        if kind(error) is Unsupported:
-            return None
-        raise
+    page = upstream.client.list_objects_v2(Bucket=place["Bucket"], Prefix=place["Key"], MaxKeys=1)
     for entry in page.get("Contents", ()):
         if entry["Key"] == place["Key"]:  # it is listed before all longer names
             return {**entry, "ResponseMetadata": page["ResponseMetadata"]}

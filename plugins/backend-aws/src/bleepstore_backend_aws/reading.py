@@ -28,6 +28,7 @@ from bleepstore.turns import shielded
 
 from bleepstore_backend_aws.bucket import AwsBucket
 from bleepstore_backend_aws.client import MIB, expecting, token_of
+from bleepstore_backend_aws.decompression import as_stored
 from bleepstore_backend_aws.encryption import customer_key_out
 from bleepstore_backend_aws.faults import ERRORS, kind
 from bleepstore_backend_aws.objects import written
@@ -80,7 +81,7 @@ class AwsReader(BlobReader):
                 self._check_date(self._ask())
                 self._first = self._read()
             else:
-                answer = self._client.head_object(**self._arguments)
+                answer = as_stored(self._client.head_object, self._arguments)
                 self._check(answer, 0, self._blob.size)
                 self._check_date(answer)
         except BaseException:
@@ -91,7 +92,7 @@ class AwsReader(BlobReader):
         arguments = dict(self._arguments)
         if (self._at, self._end) != (0, self._blob.size):
             arguments["Range"] = f"bytes={self._at}-{self._end - 1}"
-        answer: dict[str, Any] = self._client.get_object(**arguments)
+        answer = as_stored(self._client.get_object, arguments)
         self._body = answer["Body"]
         self._check(answer, self._at, self._end)
         if str(answer.get("ServerSideEncryption", "")).startswith("aws:kms"):

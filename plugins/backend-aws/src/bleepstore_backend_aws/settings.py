@@ -43,6 +43,18 @@ class AwsSettings:
     )
     attempts: int = setting(3, "Maximum number of attempts per call.")
     timeout: int = setting(5, "Seconds without data sent or received before an attempt times out.")
+    server_side_encryption: Literal["none", "AES256", "aws:kms", "aws:kms:dsse"] = setting(
+        "none",
+        "Value of the x-amz-server-side-encryption header on each write, if the bucket policy requires it.",
+    )
+    kms_key_id: str = setting("", "With aws:kms: the key ARN, as it appears in the bucket policy.")
+
+    def __post_init__(self) -> None:
+        """Validate the settings. Raises ValueError."""
+        if self.kms_key_id and not self.server_side_encryption.startswith("aws:kms"):
+            raise ValueError("kms_key_id: set server_side_encryption to aws:kms too")
+        if not re.fullmatch(r"[!-~]*", self.kms_key_id):
+            raise ValueError("kms_key_id: expected the id, alias or ARN of a key")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,19 +84,11 @@ class AwsBackupSettings(AwsSettings):
     )
     secret_key: Secret | None = setting(None, "Secret access key.")
     ca_file: Path | None = setting(None, "PEM file with the CA certificates to trust for the service.")
-    server_side_encryption: Literal["none", "AES256", "aws:kms", "aws:kms:dsse"] = setting(
-        "none",
-        "Value of the x-amz-server-side-encryption header on each write, if the bucket policy requires it.",
-    )
-    kms_key_id: str = setting("", "With aws:kms: the key ARN, as it appears in the bucket policy.")
 
     def __post_init__(self) -> None:
         """Validate the settings. Raises ValueError."""
         _check_access(self)
-        if self.kms_key_id and not self.server_side_encryption.startswith("aws:kms"):
-            raise ValueError("kms_key_id: set server_side_encryption to aws:kms too")
-        if not re.fullmatch(r"[!-~]*", self.kms_key_id):
-            raise ValueError("kms_key_id: expected the id, alias or ARN of a key")
+        AwsSettings.__post_init__(self)
         if self.ca_file is not None and self.endpoint_url.startswith("http://"):
             raise ValueError("ca_file: has no effect, because endpoint_url does not begin with https://")
 

@@ -29,6 +29,7 @@ from bleepstore.storage.staging import ThreadedStaged
 
 from bleepstore_backend_aws.bucket import AwsBucket
 from bleepstore_backend_aws.client import MIB, token_of
+from bleepstore_backend_aws.decompression import as_stored
 from bleepstore_backend_aws.encryption import encryption_in
 from bleepstore_backend_aws.objects import opaque, properties_out
 from bleepstore_backend_aws.publishing import Wanted, change
@@ -224,7 +225,7 @@ class AwsBody(AwsObject):
 
     def _compare(self, token: str, digest: bytes) -> None:
         """Read back an object whose ETag is not the MD5 of the body, and delete it if the bytes differ."""
-        answer = self._upstream.client.get_object(**self._upstream.at(self.blob_name))
+        answer = as_stored(self._upstream.client.get_object, self._upstream.at(self.blob_name))
         if token_of(answer["ETag"]) != token:
             return  # another write has replaced it
         held = hashlib.md5(usedforsecurity=False)

@@ -21,12 +21,18 @@ def use_fast_parser(client: Any) -> None:
         client._endpoint._response_parser_factory.set_parser_defaults(timestamp_parser=parse_timestamp)
 
 
-def parse_timestamp(value: str | float) -> datetime:
-    """Parse the two formats of S3, and leave all other values to the SDK."""
+def parse_timestamp(value: str | float) -> datetime | None:
+    """Parse the two formats of S3, and leave all other values to the SDK.
+
+    A malformed date is ``None``, because an error would fail the whole page of a listing.
+    """
     with contextlib.suppress(ValueError):
         if isinstance(value, str) and _HEADER_DATE.fullmatch(value):
             return parsedate_to_datetime(value)
         if isinstance(value, str) and _LISTING_DATE.fullmatch(value):
             return datetime.fromisoformat(value)
-    parsed: datetime = utils.parse_timestamp(value)
+    try:
+        parsed: datetime = utils.parse_timestamp(value)
+    except (ValueError, OverflowError, RuntimeError):
+        return None
     return parsed

@@ -32,7 +32,7 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
-from bleepstore.storage._cloud_bucket import Listed, Page, Unserved
+from bleepstore.storage._cloud_bucket import Listed, Page, Unserved, if_served
 from bleepstore.storage.native import (
     RESERVED,
     NativePart,
@@ -117,7 +117,7 @@ class AzureBackend(AzureContainer):
             await reader.close()
 
         properties = await self.calls.run(blob.name, self.look, blob.name)
-        if not properties:
+        if not properties or not properties.etag:
             return
         md5 = objects.md5_of(properties)
         is_blob_that_was_read = token_of(properties.etag) == blob.token
@@ -127,8 +127,8 @@ class AzureBackend(AzureContainer):
     async def delete(self, name: str, *, token: str | None = None) -> None:
         await self.calls.run(name, self.delete_at, name, token)
 
-    async def stat(self, name: str) -> UpstreamObject | None:
-        properties = await self.calls.run(name, self.look, name)
+    def stat_blocking(self, name: str) -> UpstreamObject | None:
+        properties = self.look(name)
         if properties is None or self.is_directory_stub(name, properties.size, properties.metadata):
             return None
         return objects.describe(name, self.key_of(name), properties)
@@ -210,13 +210,10 @@ class AzureBackend(AzureContainer):
         found = []
         folders = []
         for item in next(replies):
-            name = self.short(item.name)
-            if not isinstance(item, BlobProperties):
-                folders.append(item.name)
-            elif self.is_directory_stub(name, item.size, item.metadata):
-                found.append((item.name, None))
+            if isinstance(item, BlobProperties):
+                found.append((item.name, if_served(self._listed(item))))
             else:
-                found.append((item.name, objects.describe(name, self.key_of(name), item)))
+                folders.append(item.name)
         return Page(found, folders, replies.continuation_token or None)
 
     def list_pages(self, begins: str, after: str) -> Iterator[Sequence[Listed]]:
@@ -227,12 +224,14 @@ class AzureBackend(AzureContainer):
                 name = self.short(item.name)
                 if names.order(name) <= names.order(after):  # some services ignore ``start_from``
                     continue
-                if self.is_directory_stub(name, item.size, item.metadata):
-                    entries.append((Unserved(name, DIRECTORY_STUB, is_folder=True), 0))
-                else:
-                    described = objects.describe(name, self.key_of(name), item)
-                    entries.append((described or name, item.size))
+                entries.append((self._listed(item) or name, item.size))
             yield entries
+
+    def _listed(self, item: BlobProperties) -> UpstreamObject | Unserved | None:
+        name = self.short(item.name)
+        if self.is_directory_stub(name, item.size, item.metadata):
+            return Unserved(name, DIRECTORY_STUB, is_folder=True)
+        return self.describe_listed(name, lambda: objects.describe(name, self.key_of(name), item))
 
     def _pages(self, begins: str, after: str = "") -> Iterator[Iterable[BlobProperties]]:
         more: dict[str, Any] = {"start_from": self.full(after)} if after else {}
@@ -248,6 +247,8 @@ class AzureBackend(AzureContainer):
         oldest = time.time() - STALE_SECONDS
         async for item in self.paged(self._pages(f"{RESERVED}/")):
             name = item.name.removeprefix(self.prefix)
+            if not (item.last_modified and item.etag):
+                continue
             stale = name.startswith(f"{names.STAGING}/") and item.last_modified.timestamp() < oldest
             if stale or is_dropped(item):
                 with contextlib.suppress(TokenMismatch):  # another process changes it: upkeep tries again

@@ -11,8 +11,11 @@ from azure.core import MatchConditions
 from azure.core.pipeline.transport import RequestsTransport
 from azure.storage.blob import ContainerClient, ExponentialRetry
 from bleepstore.storage import BackendFailed
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage._stalls import mount_adapter
 from requests.adapters import HTTPAdapter
+
+from bleepstore_backend_azure.malformed_entries import drop_malformed_fields
 
 if TYPE_CHECKING:
     from bleepstore_backend_azure.settings import AzureSettings
@@ -56,8 +59,8 @@ def quoted(token: str) -> str:
 
 
 def token_of(etag: str | None) -> str:
-    """The token of an entity tag. Listings have it without quotes."""
-    return (etag or "").strip('"')
+    """The token of an entity tag. Listings have it without quotes. Raises ValueError if it is empty."""
+    return required((etag or "").strip('"'), "ETag")
 
 
 # --- the client -------------------------------------------------------------------------------------
@@ -113,6 +116,7 @@ def _credential(account: str, environ: Mapping[str, str], timeout: int) -> Any:
 def _options(section: AzureSettings) -> dict[str, Any]:
     session = requests.Session()
     mount_adapter(session, HTTPAdapter, section.threads)
+    session.hooks["response"].append(drop_malformed_fields)
     return {
         # With these values, the policy waits a random time of up to two seconds.
         "retry_policy": ExponentialRetry(

@@ -7,6 +7,7 @@ new headers. Then ``publish`` copies this blob over the object.
 from __future__ import annotations
 
 from bleepstore.storage import Blob, Target
+from bleepstore.storage._cloud_bucket import required
 
 from bleepstore_backend_azure.container import AzureContainer
 from bleepstore_backend_azure.objects import fingerprint, headers_of, md5_of, path_of, settings_of
@@ -26,7 +27,8 @@ class AzureCopy(AzureStaged):
     def seal_blocking(self) -> str:
         """Check the source, and create the private blob if the headers change."""
         original = at_token(self._source, self._token)
-        self.size = original.size
+        self.size = required(original.size, "size")
+        self._reads_archive = original.blob_tier == "Archive" and self._source.url != self._to.url
         md5 = md5_of(original)
         settings = settings_of(self._target, md5)
         has_same_headers = headers_of(settings) == headers_of(original.content_settings)

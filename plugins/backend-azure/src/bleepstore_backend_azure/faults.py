@@ -28,14 +28,17 @@ from bleepstore.storage import (
     Unavailable,
     Unsupported,
 )
+from bleepstore.storage._cloud_bucket import CONCLUSIVE_STATUSES
 from bleepstore.storage.threads import ACCESS_STATUSES, STATUSES, encryption_refused, fault_of
 from requests.exceptions import ChunkedEncodingError
 from urllib3.exceptions import HTTPError
 
+ARCHIVED = ("BlobArchived", "BlobBeingRehydrated")
+"""409: the blob is in the archive tier, or is leaving it, which takes hours."""
+
 _CODES: dict[str, type[StorageFault]] = {
+    **dict.fromkeys(ARCHIVED, Unavailable),
     "BlobAlreadyExists": TokenMismatch,  # 409: If-None-Match: *
-    "BlobArchived": Unavailable,  # 409: the blob is in the archive tier
-    "BlobBeingRehydrated": Unavailable,
     "BlobImmutableDueToLegalHold": Unsupported,  # 409
     "BlobImmutableDueToPolicy": Unsupported,  # 409
     "BlobNotFound": BlobMissing,
@@ -97,7 +100,7 @@ def kind(error: AzureError) -> type[StorageFault]:
     if isinstance(error, HttpResponseError) and error.status_code is not None:
         if _is_from_proxy(error):
             return Unavailable
-        fault = _CODES.get(code(error)) or _STATUSES.get(error.status_code, BackendFailed)
+        fault = _CODES.get(code(error)) or _kind_of_status(error.status_code, code(error))
         # Errors of Key Vault may concern the key of the whole account. They stay refusals of access.
         about_scope = "Encryption" in code(error) and not code(error).startswith("KeyVault")
         return EncryptionRefused if about_scope and fault is not Unavailable else fault
@@ -106,6 +109,13 @@ def kind(error: AzureError) -> type[StorageFault]:
     # If the connection breaks within a body, the SDK wraps that error in a plain HttpResponseError.
     is_cut_off = isinstance(error.inner_exception, ChunkedEncodingError)
     return Unavailable if is_cut_off or isinstance(error, _NO_ANSWER) else BackendFailed
+
+
+def _kind_of_status(status: int, error_code: str) -> type[StorageFault]:
+    # This code comes with the status that the source of a copy has returned.
+    if status in CONCLUSIVE_STATUSES and error_code not in ("", "CannotVerifyCopySource"):
+        return BackendFailed
+    return _STATUSES.get(status, BackendFailed)
 
 
 def _is_from_proxy(error: AzureError) -> bool:

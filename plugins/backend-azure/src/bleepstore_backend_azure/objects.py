@@ -14,6 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 from azure.storage.blob import BlobProperties, BlobType, ContentSettings
 from bleepstore.storage import Target
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage.native import UpstreamObject
 
 from bleepstore_backend_azure import names
@@ -22,6 +23,7 @@ from bleepstore_backend_azure.encryption import encryption_of
 
 DEFAULT_TYPE = "application/octet-stream"
 """The type of blobs that were written without one."""
+_MD5_BYTES = 16
 _PROPERTIES = {
     "content-type": "content_type",
     "cache-control": "cache_control",
@@ -55,7 +57,8 @@ def md5_of(properties: BlobProperties) -> bytes | None:
     if properties.blob_type in (BlobType.APPENDBLOB, BlobType.PAGEBLOB):
         return None  # their bytes change in place, and Content-MD5 keeps its value
     digest = properties.content_settings.content_md5
-    return bytes(digest) if digest else None
+    # Azure does not check the value that a program sets. Some set the digest in hex.
+    return bytes(digest) if digest and len(digest) == _MD5_BYTES else None
 
 
 def fingerprint(size: int, md5: bytes | None, copied_from: str | None, token: str = "") -> str:
@@ -88,11 +91,11 @@ def describe(name: str, place: tuple[str, str] | None, properties: BlobPropertie
         name=name,
         bucket=place[0],
         key=place[1],
-        size=properties.size,
+        size=required(properties.size, "size"),
         token=token,
         fingerprint=fingerprint(properties.size, md5, copied_from(properties), token),
         etag=md5.hex() if md5 else None,
-        modified=int(properties.last_modified.timestamp() * 1000),
+        modified=int(required(properties.last_modified, "date").timestamp() * 1000),
         headers=headers_of(properties.content_settings),
         metadata=names.metadata_in(metadata),
         encryption=encryption_of(properties.encryption_scope),

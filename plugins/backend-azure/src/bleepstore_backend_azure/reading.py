@@ -7,6 +7,7 @@ from typing import Any
 
 from azure.core.exceptions import HttpResponseError
 from bleepstore.storage import Blob, BlobMissing, Damaged, StorageFault, TokenMismatch
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage.reading import RangeReader
 
 from bleepstore_backend_azure.client import Retried, at
@@ -33,7 +34,7 @@ class AzureReader(RangeReader):
     def _range(self, start: int, want: int) -> bytes:
         conditions = at(self.blob.token)
         if not want:
-            size = self._client.get_blob_properties(**conditions).size
+            size = required(self._client.get_blob_properties(**conditions).size, "size")
             if size != self.blob.size:
                 raise Damaged(f"{self.blob.name}: has {size} bytes upstream instead of {self.blob.size}")
             return b""

@@ -14,7 +14,7 @@ from typing import cast
 
 from azure.core.exceptions import HttpResponseError
 from azure.storage.blob import BlobBlock
-from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch, Unsupported
+from bleepstore.storage import Blob, BlobMissing, Buffer, Target, TokenMismatch, Unavailable, Unsupported
 from bleepstore.storage.staging import Filling, ThreadedStaged
 from bleepstore.storage.threads import Block
 
@@ -22,7 +22,7 @@ from bleepstore_backend_azure import names
 from bleepstore_backend_azure.client import SLOW_SECONDS, Retried, at, token_of
 from bleepstore_backend_azure.container import DIRECTORY_STUB, AzureContainer
 from bleepstore_backend_azure.encryption import check_size, encryption_of, scope_of
-from bleepstore_backend_azure.faults import code, kind
+from bleepstore_backend_azure.faults import ARCHIVED, code, kind
 from bleepstore_backend_azure.objects import fingerprint, md5_of, settings_of
 from bleepstore_backend_azure.publishing import PENDING_SECONDS, copy, remove
 
@@ -33,6 +33,8 @@ MAX_BLOCKS = 50_000
 class AzureStaged(ThreadedStaged[AzureContainer]):
     _staged = False
     """Whether the private blob may exist."""
+    _reads_archive = False
+    """Whether this is a copy of another blob, which is archived."""
 
     def __init__(self, backend: AzureContainer, name: str, target: Target) -> None:
         super().__init__(backend, name, backend.name_of(target.bucket, target.key))
@@ -50,6 +52,12 @@ class AzureStaged(ThreadedStaged[AzureContainer]):
             # The core sees no object in place of a stub, so it would repeat the same write.
             if expect == "" and self.backend.as_bucket is not None:
                 await self.backend.calls.run(self.blob_name, self._refuse_directory_stub)
+            raise
+        except Unavailable as fault:
+            # "Overwriting an archived blob will fail" ("Copy Blob"), so a retry would not help.
+            cause = fault.__cause__
+            if isinstance(cause, HttpResponseError) and code(cause) in ARCHIVED and not self._reads_archive:
+                raise Unsupported("Azure cannot overwrite an archived blob: delete it first") from cause
             raise
 
     def _refuse_directory_stub(self) -> None:

@@ -25,13 +25,14 @@ from bleepstore.storage import (
     Unsupported,
     UpstreamEncryption,
 )
-from bleepstore.storage._cloud_bucket import Page
+from bleepstore.storage._cloud_bucket import Listed, Page, Unserved, if_served
 from bleepstore.storage.native import (
     NativePart,
     NativeStaged,
     NativeUpload,
     UpstreamObject,
 )
+from google.cloud.storage import Blob as Object
 
 from bleepstore_backend_gcp import names, objects
 from bleepstore_backend_gcp.bucket import PAGE, GcpBucket
@@ -98,8 +99,8 @@ class GcpBackend(GcpBucket):
         else:
             await self.calls.run(name, self.delete_at, name, token)
 
-    async def stat(self, name: str) -> UpstreamObject | None:
-        existing = await self.calls.run(name, self.look, name)
+    def stat_blocking(self, name: str) -> UpstreamObject | None:
+        existing = self.look(name)
         return objects.describe(name, self.key_of(name), existing) if existing is not None else None
 
     # --- writes -----------------------------------------------------------------------------------------
@@ -187,22 +188,23 @@ class GcpBackend(GcpBucket):
             **Attempts(self.section).arguments,
         )
         reply = next(listing.pages)
-        found = []
-        for item in reply:
-            name = self.short(item.name)
-            found.append((item.name, objects.describe(name, self.key_of(name), item)))
+        found = [(item.name, if_served(self._listed(item))) for item in reply]
         return Page(found, reply.prefixes, listing.next_page_token or None)
 
-    def list_pages(self, begins: str, after: str) -> Iterator[list[tuple[UpstreamObject | str, int]]]:
+    def list_pages(self, begins: str, after: str) -> Iterator[list[Listed]]:
         """List objects in the order of the service, which compares UTF-8 bytes."""
         for page in self.pages(begins, after):
-            entries = []
+            entries: list[Listed] = []
             for item in page:
                 name = self.short(item.name)
                 if name.encode() > after.encode():
-                    described = objects.describe(name, self.key_of(name), item)
-                    entries.append((described or name, item.size or 0))
+                    described = self._listed(item)
+                    entries.append((described, 0) if described else (name, item.size or 0))
             yield entries
+
+    def _listed(self, item: Object) -> UpstreamObject | Unserved | None:
+        name = self.short(item.name)
+        return self.describe_listed(name, lambda: objects.describe(name, self.key_of(name), item))
 
     # --- remains of stopped writes ------------------------------------------------------------------------
 
@@ -210,7 +212,7 @@ class GcpBackend(GcpBucket):
         """Delete staged objects of stopped processes. The metadata has intents for all other writes."""
         oldest = time.time() - STALE_SECONDS
         async for item in self.paged(self.pages(names.STAGING)):
-            if item.time_created.timestamp() < oldest:
+            if objects.is_older(item, oldest):
                 name = self.short(item.name)
                 try:
                     await self.calls.run(name, self.remove, name, item.generation)

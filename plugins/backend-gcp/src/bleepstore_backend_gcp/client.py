@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any
 import google.auth
 import requests
 from bleepstore.storage import BackendFailed, TokenMismatch
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage._stalls import current_call, mount_adapter
-from google.api_core.exceptions import RetryError, from_http_status
+from google.api_core.exceptions import RetryError, from_http_response, from_http_status
 from google.api_core.retry import Retry
 from google.auth.credentials import AnonymousCredentials
 from google.auth.exceptions import DefaultCredentialsError
@@ -93,7 +94,7 @@ class Attempts:
 
 def token_of(generation: int | str | None, metageneration: int | str | None) -> str:
     """The token of a state. It has both numbers, because a change of metadata changes only the second."""
-    return f"{generation}.{metageneration}"
+    return f"{required(generation, 'generation')}.{required(metageneration, 'metageneration')}"
 
 
 def numbers_of(token: str) -> tuple[int, int]:
@@ -143,9 +144,8 @@ def connect(section: GcpSettings, environ: Mapping[str, str] | None = None) -> t
         raise BackendFailed(f"{section.PATH}: {error}") from error
     # Otherwise the SDK looks up the bucket in another thread, for its traces.
     client._bucket_metadata_cache = None
-    if endpoint:
-        listing = f"{client.api_endpoint}/storage/v1/b/{section.bucket}/o{_PROBE}"
-        session.hooks["response"].append(partial(_check_not_found, session, listing))
+    listing = f"{client.api_endpoint}/storage/v1/b/{section.bucket}/o{_PROBE}"
+    session.hooks["response"].append(partial(_check_not_found, session, listing))
     return client.bucket(section.bucket), session
 
 
@@ -179,7 +179,9 @@ def _check_not_found(session: Any, listing: str, answer: requests.Response, **op
     if answer.status_code != 404 or _NO_OBJECT in answer.text:
         return
     if not answer.url.endswith(_PROBE):
-        session.get(listing, timeout=options["timeout"])  # this hook checks its reply too
+        reply = session.get(listing, timeout=options["timeout"])  # this hook checks its reply too
+        if reply.status_code != 200:
+            raise from_http_response(reply)  # type: ignore[no-untyped-call]
     elif "json" in answer.headers.get("content-type", ""):
         raise from_http_status(404, f"The specified {NO_BUCKET}.")  # type: ignore[no-untyped-call]
     else:

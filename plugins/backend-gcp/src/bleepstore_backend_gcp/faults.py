@@ -20,6 +20,7 @@ from bleepstore.storage import (
     Unavailable,
     Unsupported,
 )
+from bleepstore.storage._cloud_bucket import CONCLUSIVE_STATUSES
 from bleepstore.storage.threads import ACCESS_STATUSES, STATUSES, encryption_refused, fault_of
 from google.api_core.exceptions import GoogleAPICallError, RetryError
 from google.auth.exceptions import GoogleAuthError, TransportError
@@ -38,6 +39,10 @@ _STATUSES: dict[int, type[StorageFault]] = {
     **dict.fromkeys(ACCESS_STATUSES, AccessRefused),
     416: Damaged,  # the object is shorter than the metadata says
 }
+_CONCLUSIVE_REASONS = frozenset(
+    ("", "conditionnotmet", "notfound", "notmodified", "preconditionfailed", "requestedrangenotsatisfiable")
+)
+"""The reasons that confirm a conclusive status. An organization policy, for example, also causes a 412."""
 NO_BUCKET = "bucket does not exist"
 """Part of the message if the bucket is missing. The service has no reason code for this."""
 _DIGEST = "crc32c"
@@ -72,7 +77,7 @@ def kind(error: Exception) -> type[StorageFault]:
             return AccessRefused
         if status == 400 and _DIGEST in str(error).lower():
             return BackendFailed  # the bytes were damaged in transit
-        fault = _REASONS.get(reason(error)) or _STATUSES.get(status, BackendFailed)
+        fault = _REASONS.get(reason(error)) or _kind_of_status(status, reason(error))
         about_key = reason(error).startswith("cloudKms") or (status in (400, 403) and _KMS in _text(error))
         return EncryptionRefused if about_key and fault is not Unavailable else fault
     if isinstance(error, DataCorruption):
@@ -81,6 +86,14 @@ def kind(error: Exception) -> type[StorageFault]:
         return Unavailable if _is_token_outage(error) else AccessRefused
     # All other errors mean that the SDK cannot parse the response.
     return Unavailable if isinstance(error, _NO_ANSWER) else BackendFailed
+
+
+def _kind_of_status(status: int, reason_code: str) -> type[StorageFault]:
+    # Emulators send the text of the status, such as "Not Found".
+    is_known = reason_code.replace(" ", "").lower() in _CONCLUSIVE_REASONS
+    if status in CONCLUSIVE_STATUSES and not is_known:
+        return BackendFailed
+    return _STATUSES.get(status, BackendFailed)
 
 
 def _is_token_outage(error: BaseException | None) -> bool:

@@ -12,6 +12,7 @@ from functools import reduce
 
 import google_crc32c
 from bleepstore.storage import Target
+from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.threads import Block
 from google.cloud.storage import Blob as Object
@@ -87,23 +88,33 @@ def state_of(item: Object) -> str:
     return token_of(item.generation, item.metageneration)
 
 
+def is_older(item: Object, time: float) -> bool:
+    """Whether an object is known to be from before a time, in seconds since 1970."""
+    try:
+        return bool(required(item.time_created, "date").timestamp() < time)
+    except ValueError:
+        return False
+
+
 def describe(name: str, place: tuple[str, str] | None, item: Object) -> UpstreamObject | None:
     """Convert an object for the contract. Returns ``None`` if its name belongs to no key."""
     if place is None:
         return None
     # `updated` also changes with the storage class, so sync tools would copy the object again.
-    created = item.time_created
+    created = required(item.time_created, "date")
     return UpstreamObject(
         name=name,
         bucket=place[0],
         key=place[1],
-        size=item.size or 0,
+        size=required(item.size, "size"),
         token=state_of(item),
         fingerprint=known_by(item) if item.crc32c else "",  # listings omit it for objects with a KMS key
         etag=base64.b64decode(item.md5_hash).hex() if item.md5_hash else None,
-        modified=int(created.timestamp() * 1000) if created is not None else 0,
+        modified=int(created.timestamp() * 1000),
         headers=headers_of(item),
-        metadata={field: value for field, value in (item.metadata or {}).items() if field != ADDED_DIRECTIVE},
+        metadata={
+            field: value or "" for field, value in (item.metadata or {}).items() if field != ADDED_DIRECTIVE
+        },
         encryption=encryption_of(item),
         first_token=token_of(item.generation, 1),
     )

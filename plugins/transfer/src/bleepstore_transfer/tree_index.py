@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from bleepstore.errors import S3Error
+from bleepstore.http.object_headers import with_lower_names
 from bleepstore.metadata import Checksum, ObjectRecord
 from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT, parse_value
 from bleepstore.s3.tags import tags_from_header
@@ -22,7 +23,7 @@ from bleepstore.storage.disk_files import lock
 from bleepstore.terminal import CommandFailed
 
 from bleepstore_transfer.import_sources import Opened, attributes_of
-from bleepstore_transfer.verifying import comparable_etag
+from bleepstore_transfer.verifying import verifiable_etag
 
 FLUSH = 100
 """The file is flushed after this many lines. The next export writes lines again that a crash has lost."""
@@ -50,10 +51,10 @@ def line_of(bucket: str, path: str, row: ObjectRecord) -> str:
         "key": row.key,
         "path": path,
         "size": row.size,
-        "etag": comparable_etag(row),
+        "etag": verifiable_etag(row),
         "modified": row.modified,
         "headers": dict(attributes.headers),
-        "metadata": dict(attributes.metadata),
+        "metadata": with_lower_names(attributes.metadata),
         "storage_class": attributes.storage_class,
     }
     if row.properties.tags is not None:

@@ -27,6 +27,14 @@ def comparable_etag(record: ObjectRecord) -> str:
     return "" if hidden else record.etag
 
 
+def verifiable_etag(record: ObjectRecord) -> str:
+    """The ETag with which the bytes must agree; ``""`` if a mismatch would not prove damage."""
+    is_from_cloud = record.etag == record.token and record.properties.attributes.checksum is None
+    if is_from_cloud and not MULTIPART_ETAG.fullmatch(record.etag):
+        return ""  # only the backend knows whether its tokens are MD5, and then compares them with the bytes
+    return comparable_etag(record)
+
+
 async def stored_pieces(
     services: Services, bucket: BucketRecord, record: ObjectRecord
 ) -> AsyncGenerator[bytes, None]:
@@ -58,7 +66,7 @@ async def verified(
             damage = str(error) or "the data is damaged"
     if damage and digests.size != record.size:
         raise VerificationFailed(damage)
-    fault = digests.mismatch(record.size, comparable_etag(record), checksum) or damage
+    fault = digests.mismatch(record.size, verifiable_etag(record), checksum) or damage
     if fault:
         raise VerificationFailed(fault)
 

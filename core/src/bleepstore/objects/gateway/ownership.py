@@ -7,7 +7,7 @@ import contextlib
 from time import monotonic
 
 from bleepstore.metadata import BucketRecord, MetadataEngine, ObjectEntry, ObjectRecord
-from bleepstore.storage import StorageFault, StoreMismatch, Unavailable, Unsupported
+from bleepstore.storage import BackendFailed, StorageFault, StoreMismatch, Unavailable, Unsupported
 from bleepstore.storage.cloud_backend import CloudBackend
 from bleepstore.storage.native import NativeBackend
 from bleepstore.storage.watched import WatchedBackend
@@ -142,10 +142,17 @@ def _step(count: int) -> int:
 async def matching_share(storage: NativeBackend, rows: list[ObjectRecord]) -> float:
     """The fraction of the rows whose objects the cloud has. It is 0 without rows."""
     matches = 0
+    faults = []
     for row in rows:
-        upstream = None if row.blob is None else await storage.stat(row.blob)
+        try:
+            upstream = None if row.blob is None else await storage.stat(row.blob)
+        except (BackendFailed, Unsupported) as fault:
+            faults.append(fault)
+            continue
         if upstream is None or upstream.size != row.size:
             continue
         if upstream.token == row.token or upstream.etag == row.etag:
             matches += 1
+    if faults and not matches:
+        raise faults[0]  # it may concern all objects
     return matches / max(len(rows), 1)

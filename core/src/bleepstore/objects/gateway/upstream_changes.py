@@ -13,7 +13,6 @@ from __future__ import annotations
 import logging
 import re
 from dataclasses import replace
-from urllib.parse import quote
 
 from bleepstore.metadata import Attributes, BucketRecord, Checksum, Encryption, ObjectRecord
 from bleepstore.metadata.arrivals import arrival_of, with_arrival
@@ -21,6 +20,7 @@ from bleepstore.metadata.commands import AdoptObject, Content
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.gateway.engines import Engines
+from bleepstore.objects.gateway.metadata_names import served_metadata
 from bleepstore.objects.gateway.replaced_rows import has_own_access, replace_row
 from bleepstore.objects.gateway.same_bytes import MAX_COMPARED, has_same_bytes
 from bleepstore.objects.gateway.served_values import served_date, served_etag
@@ -36,15 +36,13 @@ from bleepstore.storage import (
     Unavailable,
     Unsupported,
 )
-from bleepstore.storage._cloud_bucket import served_cloud
+from bleepstore.storage._cloud_bucket import cloud_of, served_cloud
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import WatchedBackend
 
 MAX_ATTEMPTS = 5
 """The object may change this often while it is read to compute its MD5."""
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-_IN_HEADER_NAMES = "!#$%&'*+^`|"
-"""Header names can have these characters, and those that URLs do not escape (RFC 9110 section 5.6.2)."""
 
 log = logging.getLogger("bleepstore.objects")
 
@@ -90,6 +88,9 @@ async def adopt(
     for _ in range(MAX_ATTEMPTS):
         upstream = await engines.storage.stat(name)
         if upstream is None:
+            cloud = cloud_of(engines.storage)
+            if seq and cloud is not None:
+                await cloud.confirm_missing(name)  # the ACL and the tags of the row cannot be restored
             log.log(log_level, "another program removed %s in the cloud: updating the metadata", name)
             removal = adoption(content=None, etag="", modified=0, attributes=Attributes())
             return await engines.metadata.apply(removal)
@@ -152,10 +153,7 @@ def with_valid_headers(upstream: UpstreamObject) -> UpstreamObject:
         is_latin_1 = max(value, default="") <= "\xff"
         # A row has the bytes of a header as Latin-1.
         headers[name] = value if is_latin_1 else value.encode(errors="replace").decode("latin-1")
-    metadata = {
-        quote(name, _IN_HEADER_NAMES, errors="replace"): value for name, value in upstream.metadata.items()
-    }
-    return replace(upstream, headers=headers, metadata=metadata)
+    return replace(upstream, headers=headers, metadata=served_metadata(upstream.metadata))
 
 
 async def _row(

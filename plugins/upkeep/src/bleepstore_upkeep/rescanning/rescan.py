@@ -24,6 +24,7 @@ from bleepstore.metadata import BucketRecord, Intent, MetadataDamaged, ObjectEnt
 from bleepstore.objects.gateway.bucket_objects import BucketObjects
 from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.intent_resolution import resolve_if_interrupted
+from bleepstore.objects.gateway.metadata_names import served_metadata
 from bleepstore.objects.gateway.upstream_changes import with_valid_headers
 from bleepstore.objects.gateway.upstream_encryption import is_sse_c
 from bleepstore.storage import StorageFault
@@ -178,7 +179,11 @@ class Rescan:
             await self._report_difference("unknown", bucket, listed.bucket, listed.key, None, text, "added")
             return
 
-        detail = await self._difference(row, listed)
+        try:
+            detail = await self._difference(row, listed)
+        except StorageFault as fault:
+            self._add_finding("unreadable", listed.bucket, listed.key, str(fault))
+            return
         if detail:
             await self._report_difference(
                 "changed", bucket, listed.bucket, listed.key, row, detail, "metadata updated"
@@ -230,7 +235,7 @@ class Rescan:
             return None  # only the row has them
         if not self._services.objects.is_watched:
             whole = with_valid_headers(whole)
-        if dict(whole.metadata) != dict(row.properties.attributes.metadata):
+        if served_metadata(whole.metadata) != served_metadata(row.properties.attributes.metadata):
             return f"{self._place} has different metadata"
         if dict(whole.headers) != dict(row.properties.attributes.headers):
             return f"{self._place} has different headers"
