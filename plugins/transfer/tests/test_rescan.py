@@ -106,7 +106,7 @@ def test_json_is_an_object_a_line(filled, upstream):
     assert summary == {"kind": "summary", "objects": 4, "bytes_read": 0, "unknown": 1}
 
 
-def test_row_keeps_what_upstream_knows_nothing_of(filled, upstream):
+def test_fix_gives_new_bytes_no_acl_and_no_tags(filled, upstream):
     async def tag(services):
         bucket = await services.metadata.bucket("photos")
         row = (await services.metadata.object("photos", "a"))[1]
@@ -123,8 +123,8 @@ def test_row_keeps_what_upstream_knows_nothing_of(filled, upstream):
     upstream.put("photos", "a", b"other")
     filled.run("rescan", "--fix")
     row = filled.row("photos", "a")
-    assert row.properties.acl == b"<acl/>"
-    assert row.properties.tags == b"a=b"
+    assert row.properties.acl is None
+    assert row.properties.tags is None
     assert row.size == 5
 
 

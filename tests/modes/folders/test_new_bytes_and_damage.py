@@ -82,13 +82,10 @@ def silent_writer(server, path):
         yield mapped
 
 
-@pytest.mark.parametrize("changes_mode", [False, True])
-def test_bit_rot_in_an_uploaded_file_is_damage_until_the_file_is_written(server, folder, changes_mode):
+def test_bit_rot_in_an_uploaded_file_is_damage_until_the_file_is_written(server, folder):
     path = folder / "a"
     with silent_writer(server, path) as mapped:
         mapped[0] = ord("I")
-    if changes_mode:
-        path.chmod(0o600)
 
     output = server.run("rescan", then=["--verify", "--fix", "--bucket", folder.name], status=1)
     assert f"damaged {folder.name}/a" in output

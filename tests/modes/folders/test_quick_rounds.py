@@ -82,13 +82,14 @@ def test_old_names_stay_for_a_paged_listing(place):
     assert keys_after(place, 1) == below("a")
 
 
-def test_tags_survive_a_save_by_renaming_and_an_unmount(place):
+def test_tags_survive_a_save_of_the_same_bytes_and_an_unmount(place):
     s3 = place.server.s3
     name = {"Bucket": place.bucket, "Key": f"{place.prefix}m/1.txt"}
     s3.put_object_tagging(**name, Tagging={"TagSet": [{"Key": "a", "Value": "b"}]})
+    content = (place.path / "m/1.txt").read_bytes()
     (place.path / "m/1.txt").unlink()
     place.round()
-    write(place.path / "m/draft", b"saved").rename(place.path / "m/1.txt")
+    write(place.path / "m/draft", content).rename(place.path / "m/1.txt")
     share = share_of(place.server)
     drive = share.rename(share.with_name("drive"))
     (place.path / "m").mkdir(parents=True)
@@ -96,7 +97,7 @@ def test_tags_survive_a_save_by_renaming_and_an_unmount(place):
     shutil.rmtree(share)
     drive.rename(share)
     keys_after(place, 2)
-    assert listed(place.server, place.bucket)[name["Key"]] == md5(b"saved")
+    assert listed(place.server, place.bucket)[name["Key"]] == md5(content)
     assert s3.get_object_tagging(**name)["TagSet"]
 
 

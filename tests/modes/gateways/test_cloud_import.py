@@ -20,7 +20,16 @@ def test_import_copies_a_bucket_and_writes_nothing_there(used, tmp_path):
     used.put("a/x")
     local = ServerProcess(tmp_path / "local")
     used.servers.append(local)
-    command = ("import", local.data, f"{used.url}/", "--into", "moved", "--endpoint", used.endpoint, "--verify")
+    command = (
+        "import",
+        local.data,
+        f"{used.url}/",
+        "--into",
+        "moved",
+        "--endpoint",
+        used.endpoint,
+        "--verify",
+    )
 
     assert "3 imported" in run(*command, environ=used.upstream.environ)
     assert "3 here already" in run(*command, environ=used.upstream.environ)

@@ -5,7 +5,6 @@ import pytest
 from tests.modes.gateways.foreign import Held
 from tests.modes.gateways.used_buckets import (
     MARKER,
-    ONCE,
     S3,
     in_each_cloud,
     keys_of,

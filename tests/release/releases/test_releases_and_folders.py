@@ -86,7 +86,7 @@ def test_state_and_folder_read_the_same_after_an_upgrade_and_the_way_back(
     edited = server.s3.get_object(**DOCS, Key="edited")
     assert edited["Body"].read() == b"price=99"
     assert edited["Metadata"] == {}
-    assert server.tags("docs", "edited") == {"team": "a"}
+    assert server.tags("docs", "edited") == {}
     assert server.rows(query) == rows
     assert states(folder) == files
     server.s3.complete_multipart_upload(**unfinished)

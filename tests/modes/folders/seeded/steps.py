@@ -206,6 +206,9 @@ class Steps:
             if isinstance(action, Request):
                 self._check_reply(action, has_raced=self._has_raced(action, actions, moved))
         self.tags = {key: tag for key, tag in self.tags.items() if not key.startswith(moved)}
+        for action in actions:
+            if action.changes and not isinstance(action, Request):
+                self._forget_tags(action)
         found = self.tree.read()
         results = [self._after(order) for order in itertools.permutations(done)]
         lost = min((set(result.values()) - set(found.values()) for result in results), key=len)
@@ -213,6 +216,13 @@ class Steps:
         # A request can have opened a folder before its move, so then the names are not compared.
         require(moved != "/" or found in results, f"no order of the actions gives {found} from {self.files}")
         self.files = found
+
+    def _forget_tags(self, action: Action) -> None:
+        """The bytes of another program get no tags, under any name of their file."""
+        changed = [self.files.get(key) for key in action.keys]
+        for key in list(self.tags):
+            if key in action.keys or any(self.files.get(key) is file for file in changed):
+                del self.tags[key]
 
     def _after(self, order: Iterable[Action]) -> Files:
         files = dict(self.files)

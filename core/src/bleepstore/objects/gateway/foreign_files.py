@@ -224,10 +224,9 @@ async def _content(
     same = _Content(row.etag, await _checksum(engines, row), is_same=True)
     if file.etag == row.etag:
         return same
-    if storage.is_at(blob_of(row), file) and not is_distrusted:
+    # If nothing shows a write, other bytes in an uploaded file are damage, and must not get a new checksum.
+    if storage.is_at(blob_of(row), file) and (was_uploaded(row) or not is_distrusted):
         return same
-    if was_uploaded(row) and storage.is_harmless(blob_of(row), file):
-        return same  # nothing shows a write, so other bytes would be damage, and must not get a new checksum
     if same.checksum is None and file.etag and MD5.fullmatch(row.etag):
         return _Content(file.etag, is_same=False)  # both ETags are an MD5, and they differ
 

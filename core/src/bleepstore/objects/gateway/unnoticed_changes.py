@@ -15,7 +15,6 @@ from bleepstore.objects.body import BodyStream
 from bleepstore.objects.gateway.engines import Engines, blob_of
 from bleepstore.objects.gateway.foreign_files import adopt_file, was_uploaded
 from bleepstore.storage import Damaged, TokenMismatch
-from bleepstore.storage.watched import WatchedBackend
 
 log = logging.getLogger("bleepstore.scan")
 
@@ -28,9 +27,8 @@ async def as_change(engines: Engines, row: ObjectRecord, fault: Damaged) -> Toke
     blob = blob_of(row)
     name = blob.name
     if was_uploaded(row):
-        assert isinstance(engines.storage, WatchedBackend)
         file = await engines.storage.stat(name)
-        if file is not None and engines.storage.is_harmless(blob, file):
+        if file is not None and engines.storage.is_at(blob, file):
             raise fault
     else:
         log.warning("%s, although its size and times are the same: the file gets a new ETag", fault)

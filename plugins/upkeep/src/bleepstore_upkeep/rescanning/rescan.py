@@ -188,9 +188,7 @@ class Rescan:
             await self._report_difference(
                 "changed", bucket, listed.bucket, listed.key, row, detail, "metadata updated"
             )
-        # A file whose mode has changed keeps its checksum, and may be damaged all the same.
-        is_current = not detail or (self._fix and self._services.objects.is_watched)
-        if is_current and self._verify is not None and bucket is not None:
+        elif self._verify is not None and bucket is not None:
             await self._verify(bucket, listed.key)
 
     async def _verify_without_row(self, bucket: BucketRecord | None, key: str) -> None:
