@@ -347,6 +347,23 @@ def test_etag_of_an_object_encrypted_by_kms_is_no_digest(filled, url):
         assert filled.run(*arguments).code == 1
 
 
+@pytest.mark.parametrize("field", [b"<Size>", b"<LastModified>"])
+def test_import_reports_a_malformed_entry_and_continues(make_place, s3, url, field):
+    s3.create_bucket(Bucket="music")
+    for key in ("odd", "song"):
+        s3.put_object(Bucket="music", Key=key, Body=b"la")
+    place = make_place("other", backend="local")
+
+    with faulty(url) as endpoint:
+        spoil_first = answered(lambda body: body.replace(field, field + b"?", 1))
+        endpoint.arm(spoil_first, times=10, target="list-type")
+        ran = place.run("import", "s3://music", "--endpoint", endpoint.endpoint)
+
+    assert ran.code == 1
+    assert ran.lines[0].startswith("unreadable music/odd")
+    assert "1 imported" in ran.out
+
+
 def test_upload_that_fails_leaves_nothing_there(filled, s3, url, monkeypatch):
     monkeypatch.setattr(endpoint_target, "PART", 1024 * 1024)  # S3 refuses such small parts at the end
     ran = filled.run("export", "s3://", "--endpoint", url, "--bucket", "photos")

@@ -6,7 +6,6 @@ import base64
 import contextlib
 import functools
 import hashlib
-import re
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -17,6 +16,7 @@ import botocore
 from bleepstore import __version__
 from bleepstore.storage import BackendFailed
 from bleepstore.storage._cloud_bucket import required
+from bleepstore.storage._s3_listings import drop_malformed_fields
 from bleepstore.storage._stalls import measure_stalls
 from botocore.config import Config
 from botocore.credentials import RefreshableCredentials
@@ -42,7 +42,6 @@ MIN_POOL = 32
 """Idle connections that a client keeps, even with fewer threads: an open download holds one between calls."""
 _NEW_OBJECTS = ("PutObject", "CreateMultipartUpload", "CopyObject")
 """The operations that set the headers of an object."""
-_MALFORMED_SIZE = re.compile(rb"<Size>(?!\d+<)[^<]*</Size>|<Size ?/>")
 
 
 class Upstream:
@@ -171,7 +170,7 @@ def _client(session: boto3.Session, section: AwsSettings, silence: float) -> Any
     pool_classes.update(measure_stalls(pool_classes))
     client.meta.events.register("after-call.s3", functools.partial(_check_renewal, session))
     client.meta.events.register_last("before-call.s3", _send_at_once)
-    client.meta.events.register("before-parse.s3.ListObjectsV2", _drop_malformed_sizes)
+    drop_malformed_fields(client)
     accept_gzip_on_request(client)
     detect_proxy_replies(client)
     use_fast_parser(client)
@@ -231,11 +230,6 @@ def _ask_for_encryption(section: AwsSettings, params: dict[str, Any], **_: Any) 
     algorithm = params.setdefault("ServerSideEncryption", section.server_side_encryption)
     if section.kms_key_id and algorithm.startswith("aws:kms"):
         params.setdefault("SSEKMSKeyId", section.kms_key_id)
-
-
-def _drop_malformed_sizes(response_dict: dict[str, Any], **_: Any) -> None:
-    """Keep the SDK from failing a whole page because of one entry."""
-    response_dict["body"] = _MALFORMED_SIZE.sub(b"", response_dict["body"])
 
 
 def _send_at_once(params: dict[str, Any], **_: Any) -> None:

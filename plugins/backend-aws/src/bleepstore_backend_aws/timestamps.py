@@ -22,10 +22,7 @@ def use_fast_parser(client: Any) -> None:
 
 
 def parse_timestamp(value: str | float) -> datetime | None:
-    """Parse the two formats of S3, and leave all other values to the SDK.
-
-    A malformed date is ``None``, because an error would fail the whole page of a listing.
-    """
+    """Parse the two formats of S3, and leave all other values to the SDK. A malformed date is ``None``."""
     with contextlib.suppress(ValueError):
         if isinstance(value, str) and _HEADER_DATE.fullmatch(value):
             return parsedate_to_datetime(value)

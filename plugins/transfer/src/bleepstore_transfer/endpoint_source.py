@@ -26,6 +26,7 @@ from bleepstore_transfer.store_markers import PRIVATE_FOLDER, gateway_at
 
 RETRIES = 3
 """How often the download of one object is continued after its connection broke."""
+INCOMPLETE = "its entry in the listing has no valid size or date"
 _ETAG = re.compile(r"[0-9a-f]{32}(-[1-9][0-9]{0,4})?")
 
 
@@ -81,6 +82,9 @@ class EndpointSource(Source):
                 if not key or not is_usable(bucket, key, self._report):  # no key: it is the prefix itself
                     continue
                 if await self._skip_if_private(entry["Key"], bucket):
+                    continue
+                if "Size" not in entry or "LastModified" not in entry:
+                    self._report.add_finding("unreadable", bucket, key, INCOMPLETE)
                     continue
                 yield Item(
                     bucket=bucket,

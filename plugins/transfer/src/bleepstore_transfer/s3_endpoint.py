@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from bleepstore.storage._s3_listings import drop_malformed_fields
 from bleepstore.terminal import CommandFailed
 from bleepstore.user_input.bucket_addresses import SCHEME as SCHEME
 from bleepstore.user_input.bucket_addresses import split_address
@@ -113,6 +114,7 @@ class Endpoint:
             )
         except (BotoCoreError, ValueError) as error:
             raise CommandFailed(_one_line(error)) from error
+        drop_malformed_fields(self.client)
 
     async def call(self, operation: Callable[..., T], **arguments: Any) -> T:
         """Run an operation of boto3 in a thread. Raises Failed."""
@@ -129,6 +131,8 @@ class Endpoint:
             raise Failed(
                 "a header or name contains non-ASCII characters and cannot be sent", "Unsendable"
             ) from error
+        except ValueError as error:
+            raise Failed(f"the reply is malformed: {_one_line(error)}", "Malformed") from error
 
 
 def _one_line(error: Exception) -> str:

@@ -11,7 +11,7 @@ from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.s3.other_servers.replica_protocol import SOURCE_VERSION
 from bleepstore.upkeep.findings import is_usable
 
-from bleepstore_transfer.endpoint_source import EndpointSource
+from bleepstore_transfer.endpoint_source import INCOMPLETE, EndpointSource
 from bleepstore_transfer.import_sources import Item, Opened
 from bleepstore_transfer.s3_endpoint import Failed
 
@@ -52,6 +52,11 @@ class VersionSource(EndpointSource):
         async for listed, entries in self._keys(source_bucket, above + prefix):
             key = listed.removeprefix(above)
             if not key or not is_usable(bucket, key, self._report):  # no key: it is the prefix itself
+                continue
+            if not all(
+                "LastModified" in entry and ("Size" in entry or entry["IsMarker"]) for entry in entries
+            ):
+                self._report.add_finding("unreadable", bucket, key, INCOMPLETE)
                 continue
             # Some servers list delete markers apart. For equal dates, the order of the listing is kept.
             entries.reverse()
