@@ -50,6 +50,7 @@ async def test_status_has_a_problem_that_began_after_the_last_check(monkeypatch)
     monkeypatch.setattr(status_calls, "protection_of", no_protection)
     monkeypatch.setattr(status_calls, "served_folder", lambda _: None)
     monitor = SimpleNamespace(last=lambda: [NodeStatus()], current=current)
-    services = SimpleNamespace(shared={ProblemMonitor: monitor}, is_trial=False)
+    objects = SimpleNamespace(_lists_cloud=False)
+    services = SimpleNamespace(shared={ProblemMonitor: monitor}, objects=objects, is_trial=False)
     status = await status_calls.get_status(SimpleNamespace(query={}, services=services))
     assert not status["safe"]

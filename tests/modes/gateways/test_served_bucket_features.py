@@ -119,15 +119,20 @@ def test_export_copies_the_present_objects_and_names_those_that_are_not_served(u
     assert "deleted" not in output
 
 
-def test_import_keeps_an_object_that_has_no_row(used, server, tmp_path):
-    used.put("a")
-    (tmp_path / "source").mkdir()
-    (tmp_path / "source" / "a").write_bytes(b"imported")
+def test_import_compares_with_the_cloud_and_not_with_rows(used, server, tmp_path):
+    source = tmp_path / "source"
+    source.mkdir()
+    (source / "deleted").write_bytes(b"imported")
+    server.run("import", then=[source, "--into", BUCKET])
+    used.remove("deleted")
+    used.put("new")
+    (source / "new").write_bytes(b"imported")
 
-    output = server.run("import", then=[tmp_path / "source", "--into", BUCKET], status=1)
+    output = server.run("import", then=[source, "--into", BUCKET], status=1)
 
+    assert used.get("deleted") == b"imported"
+    assert used.get("new") == b"theirs"
     assert "--overwrite" in output
-    assert used.get("a") == b"theirs"
 
 
 def test_website_asks_the_cloud_only_for_public_keys(used, server):
