@@ -26,6 +26,7 @@ BENCH_idle_memory += --idle 1
 BENCH_scale = --keys 10000 100000
 BENCH_restores = --small 200 --large 2
 BENCH_backups = --objects 20000
+BENCH_gateway = --keys 2000
 BENCH_gateway_memory = --size 64 --parts 8
 BENCH_folders = --files 2000 --large 16
 BENCH_cluster = --objects 24

@@ -27,7 +27,7 @@ SHORT = {
     "restores": ["--small", "3", "--large", "1", "--rounds", "2"],
     "backups": ["--objects", "1500"],
     "encryption": ["--only", "GET 1 KB", "--old", "HEAD"],
-    "gateway": [],
+    "gateway": ["--keys", "20"],
     "gateway_memory": ["--clouds", "aws(bleepstore)", "--size", "16", "--parts", "8"],
     "folders": ["--files", "2000", "--large", "2"],
     "cluster": ["--servers", "cluster:3", "--objects", "6", "--seconds", "0.3"],
