@@ -102,7 +102,7 @@ def test_listing_is_complete_and_in_order_over_many_pages_of_the_cloud(used, exp
 def test_listing_of_a_service_without_order_is_right_or_fails(used, expected):
     fill(used)
     server = used.served("--read-only", prelude=ONCE).start()
-    with pytest.raises(ClientError, match="NotImplemented.*bleepstore import"):
+    with pytest.raises(ClientError, match=r"NotImplemented.*bleepstore import"):
         keys_of(server)
     for prefix, delimiter, size in itertools.product(("", "a"), ("", "/"), range(1, 7)):
         wanted = sum(expected[prefix, delimiter, "", 2 if prefix else 1], [])  # noqa: RUF017

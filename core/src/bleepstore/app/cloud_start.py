@@ -29,7 +29,7 @@ from bleepstore.objects.gateway.ownership import matching_share, sample_rows
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import ConfigError, Settings
 from bleepstore.storage import AccessRefused, OutOfSpace, StorageBackend, StoreMismatch
-from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of, served_cloud
+from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of, is_private, served_cloud
 from bleepstore.storage._order_probe import check_order
 from bleepstore.upkeep.missing_buckets import find_bucket
 
@@ -168,5 +168,11 @@ async def check_cloud(
 async def finish_start(services: Services) -> None:
     """Create the served bucket."""
     cloud = cloud_of(services.storage)
-    if cloud is not None and cloud.as_bucket is not None:
-        await find_bucket(services, cloud.as_bucket, make=True)
+    if cloud is None or cloud.as_bucket is None:
+        return
+    await find_bucket(services, cloud.as_bucket, make=True)
+    if services.metadata.fresh:
+        with contextlib.suppress(StorageFault):  # advice must not stop a start
+            page = await cloud.read_page("", "", None, 2, by_folder=True)
+            if not page.objects and all(map(is_private, page.folders)):
+                log.warning("the served URL has no objects. If it is wrong, start with a new data directory")

@@ -146,7 +146,7 @@ class ObjectStore(ABC):
     _refreshes = False
     """Whether requests compare their rows with the storage, as in a served folder or cloud bucket."""
     _lists_cloud = False
-    """Whether listings come from the cloud, as in a served bucket. Its rows cover only some of the objects."""
+    """Whether listings come from the cloud, as in a served bucket. Only some objects have a row."""
     is_read_only = False
     """Whether all writes and deletes of objects raise :class:`~bleepstore.storage.ReadOnly`."""
 

@@ -1,4 +1,4 @@
-"""Imports from a bucket of Google or a container of Azure, through its storage backend. It only reads there."""
+"""Imports from a bucket of Google or a container of Azure, through its backend. It only reads there."""
 
 from __future__ import annotations
 

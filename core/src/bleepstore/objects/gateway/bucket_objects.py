@@ -19,7 +19,7 @@ from bleepstore.metadata import (
     VersionEntry,
 )
 from bleepstore.metadata.commands import CreateBucket, DeleteBucket, DeleteObject
-from bleepstore.metadata.engine import only_version
+from bleepstore.metadata.version_reads import only_version
 from bleepstore.objects.gateway.cloud_listing import is_real_prefix, list_cloud
 from bleepstore.objects.gateway.engines import Engines, attempts, blob_of
 from bleepstore.objects.gateway.gateway import GatewayObjects

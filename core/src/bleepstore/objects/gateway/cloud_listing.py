@@ -19,7 +19,7 @@ from bleepstore.turns import in_turns
 PAGE = 1000
 """The most names that S3 and Google list in one reply."""
 LOOKAHEAD = 3
-"""Further names for a page: the repeated start, the gateway's hidden folder, and the start of the next page."""
+"""Further names for a page: the repeated start, the gateway's hidden folder, and the next page's first."""
 CALLS_TO_FILL = 10
 """After this many list requests, a small page is returned although it is not full."""
 

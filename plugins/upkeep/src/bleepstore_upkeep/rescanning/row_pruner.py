@@ -1,7 +1,7 @@
 """The background task that slowly removes the stale rows of a served cloud bucket.
 
-No reply depends on it, because requests ask the cloud. But a stale row takes space, and its ACL and tags would
-return if another program stored the same bytes again, long after it had deleted them.
+No reply depends on it, because requests ask the cloud. But a stale row takes space, and its ACL and tags
+would return if another program stored the same bytes again, long after it had deleted them.
 """
 
 from __future__ import annotations
