@@ -25,6 +25,7 @@ from bleepstore.storage import (
 from bleepstore.testing.storage import MIB, STORE, random_bytes
 from bleepstore_backend_aws.backend import AwsBackend
 from bleepstore_backend_aws.names import STORE as STORE_MARKER
+from bleepstore_backend_aws.preconditions import probe
 
 from tests.support.emulators.aws_faults import (
     ATTEMPTS,
@@ -124,6 +125,12 @@ async def test_check_finds_what_would_fail_requests_and_writes_nothing(
     await storage.calls.run("store", _remove, storage, STORE_MARKER)
     with pytest.raises(StoreMismatch):
         await storage.check()
+
+
+async def test_probe_does_not_take_an_error_for_a_missing_alias(storage: AwsBackend, faults: Faults) -> None:
+    faults.arm(refused(400, "TokenRefreshRequired"), times=10, target="-folder//x")
+    honoured = await storage.calls.run("store", probe, storage.upstream)
+    assert not honoured.slashes
 
 
 async def test_check_after_a_write_without_room_asks_for_room(storage: AwsBackend, faults: Faults) -> None:

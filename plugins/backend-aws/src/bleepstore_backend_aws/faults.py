@@ -97,6 +97,8 @@ _STATUSES: dict[int, type[StorageFault]] = {
     409: Unavailable,
     416: TokenMismatch,  # the object is shorter now
 }
+_IMPOSSIBLE_NAME = ("KeyTooLongError", "XMinioInvalidObjectName", "XMinioInvalidResourceName")
+"""Error codes for a name that no object of the service can have."""
 _ABOUT_ENCRYPTION = re.compile(r"\bKMS\b|\b[Ee]ncryption\b")
 _DENIED_ENCRYPTION = re.compile(r"\bkms:[A-Z]|\(SSE-C\)")
 """The message of a 403 has these words if it is about an action of KMS, or a bucket that blocks SSE-C."""
@@ -137,6 +139,11 @@ def kind(error: Exception) -> type[StorageFault]:
         return Unavailable
     no_answer = isinstance(error, ConnectionError | HTTPClientError | HTTPError | IncompleteReadError)
     return Unavailable if no_answer else BackendFailed
+
+
+def is_missing(error: ClientError) -> bool:
+    """Whether the error of a GetObject proves that there is no such object."""
+    return kind(error) is BlobMissing or code(error) in _IMPOSSIBLE_NAME
 
 
 def _kind_of_status(error: ClientError) -> type[StorageFault]:

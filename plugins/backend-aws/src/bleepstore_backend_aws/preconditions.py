@@ -19,7 +19,7 @@ from bleepstore.storage import BlobMissing, EncryptionRefused, TokenMismatch
 from botocore.exceptions import ClientError
 
 from bleepstore_backend_aws.client import Upstream, quoted, token_of
-from bleepstore_backend_aws.faults import ERRORS, code, kind
+from bleepstore_backend_aws.faults import ERRORS, code, is_missing, kind
 from bleepstore_backend_aws.names import PROBES
 
 log = logging.getLogger("bleepstore.aws")
@@ -85,7 +85,8 @@ def probe(upstream: Upstream) -> Honoured:
         )
 
         folders = _holds_bytes(client, folder)
-        has_aliases = _holds_bytes(client, inside) and any(_exists(client, alias) for alias in aliases)
+        # If the test fails, such keys are refused until a later start has repeated it.
+        has_aliases = not _holds_bytes(client, inside) or any(_may_exist(client, alias) for alias in aliases)
         return Honoured(
             put=put,
             complete=complete,
@@ -145,11 +146,12 @@ def _holds_bytes(client: Any, place: Mapping[str, str]) -> bool:
     return False
 
 
-def _exists(client: Any, place: Mapping[str, str]) -> bool:
-    with contextlib.suppress(ClientError):
-        client.head_object(**place)
-        return True
-    return False
+def _may_exist(client: Any, place: Mapping[str, str]) -> bool:
+    try:
+        client.get_object(**place)["Body"].close()
+    except ClientError as error:
+        return not is_missing(error)
+    return True
 
 
 def _complete(client: Any, place: Mapping[str, str], condition: Mapping[str, str]) -> None:

@@ -21,15 +21,13 @@ from botocore.exceptions import ClientError
 
 from bleepstore_backend_aws.client import Upstream, expecting, quoted, token_of
 from bleepstore_backend_aws.decompression import as_stored
-from bleepstore_backend_aws.faults import CONFLICT, ERRORS, code, kind, may_have_happened, status
+from bleepstore_backend_aws.faults import CONFLICT, ERRORS, code, is_missing, kind, may_have_happened, status
 from bleepstore_backend_aws.names import metadata_in
 from bleepstore_backend_aws.objects import headers_in, opaque
 
 MAX_ATTEMPTS = 4
 """Maximum number of attempts while the service reports a conflict with another write."""
 _MAX_RETRY_DELAY = 0.2
-_IMPOSSIBLE_NAME = ("KeyTooLongError", "XMinioInvalidObjectName", "XMinioInvalidResourceName")
-"""Error codes for a name that no object of the service can have."""
 _KEY_REQUIRED = ("InvalidRequest", "InvalidArgument")
 """Error codes for a read of an object with SSE-C that lacks the key."""
 
@@ -141,7 +139,7 @@ def _state_after_400(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
     error = _error_of_read(upstream, name)
     if error is None:
         raise Unavailable(f"{name}: HTTP 400 for HeadObject, although the object can be read")
-    if _is_missing(error):
+    if is_missing(error):
         return None
     listed = _listed(upstream, name) if code(error) in _KEY_REQUIRED else None
     if listed is None:
@@ -154,7 +152,7 @@ def confirm_missing(upstream: Upstream, name: str) -> None:
     error = _error_of_read(upstream, name)
     if error is None:
         raise Unavailable(f"{name}: HTTP 404 for HeadObject, although the object can be read")
-    if not _is_missing(error):
+    if not is_missing(error):
         raise error
 
 
@@ -166,10 +164,6 @@ def _error_of_read(upstream: Upstream, name: str) -> ClientError | None:
         is_empty = status(error) == 416
         return None if is_empty else error
     return None
-
-
-def _is_missing(error: ClientError) -> bool:
-    return kind(error) is BlobMissing or code(error) in _IMPOSSIBLE_NAME
 
 
 def _listed(upstream: Upstream, name: str) -> Mapping[str, Any] | None:
