@@ -5,13 +5,24 @@ from botocore import UNSIGNED
 
 from tests.modes.gateways.foreign import Held
 from tests.modes.gateways.test_interrupted_writes import read, single_attempts
-from tests.modes.gateways.used_buckets import in_each_cloud
+from tests.modes.gateways.used_buckets import in_each_cloud, status_code
 from tests.support.accounts import SECOND
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 
 pytestmark = pytest.mark.system
+
+WITHOUT_DIGESTS = """
+from google.cloud.storage import Blob
+from bleepstore.objects.gateway import upstream_changes
+
+async def is_comparable(*arguments):
+    return False
+
+Blob.md5_hash = None
+upstream_changes._is_comparable = is_comparable
+"""
 
 
 @in_each_cloud
@@ -26,9 +37,23 @@ def test_public_object_stays_public_only_with_the_same_bytes(used):
     assert server.tags("bucket", "key") == {"a": "b"}
 
     used.put("bucket/key", b"secret")
+    assert status_code(anonymous.head_object, Bucket="bucket", Key="key") == 403
     assert read(anonymous, "key") == "AccessDenied"
     assert server.read("bucket", "key") == b"secret"
     assert server.tags("bucket", "key") == {}
+
+
+@pytest.mark.parametrize("emulator", ["gcp(strict)"], indirect=True)
+def test_generation_shows_the_same_bytes_without_a_digest(used):
+    server = used.gateway(prelude=WITHOUT_DIGESTS).start()
+    server.s3.create_bucket(Bucket="bucket")
+    server.s3.put_object(Bucket="bucket", Key="key", Body=b"public", Tagging="a=b")
+    blob = used.cloud._bucket.get_blob(f"{used.prefix}bucket/key")
+    blob.metadata = {"who": "them"}
+    blob.patch()
+
+    assert server.s3.get_object(Bucket="bucket", Key="key")["Metadata"] == {"who": "them"}
+    assert server.tags("bucket", "key") == {"a": "b"}
 
 
 def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(used, tmp_path):
