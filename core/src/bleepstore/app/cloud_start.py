@@ -28,7 +28,7 @@ from bleepstore.objects.gateway.gateway import GatewayObjects
 from bleepstore.objects.gateway.ownership import matching_share, sample_rows
 from bleepstore.objects.store import ObjectStore
 from bleepstore.settings import ConfigError, Settings
-from bleepstore.storage import AccessRefused, OutOfSpace, StorageBackend, StoreMismatch
+from bleepstore.storage import AccessRefused, OutOfSpace, StorageBackend, StorageFault, StoreMismatch
 from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of, is_private, served_cloud
 from bleepstore.storage._order_probe import check_order
 from bleepstore.upkeep.missing_buckets import find_bucket
