@@ -56,6 +56,24 @@ def test_generation_shows_the_same_bytes_without_a_digest(used):
     assert server.tags("bucket", "key") == {"a": "b"}
 
 
+@pytest.mark.parametrize("command", [["rescan", "--fix"], ["import", "--overwrite"], None])
+def test_private_upload_after_a_backup_stays_private_after_its_restore(used, tmp_path, command):
+    server = used.gateway().start()
+    server.s3.create_bucket(Bucket="bucket")
+    server.s3.put_object(Bucket="bucket", Key="key", Body=b"public", ACL="public-read")
+    server.run("backup", then=[tmp_path / "backup"])
+    server.s3.put_object(Bucket="bucket", Key="key", Body=b"secret")
+    server.stop()
+
+    restored = used.gateway("restored")
+    restored.run("restore", then=[tmp_path / "backup"])
+    if command is not None:
+        restored.run(command[0], then=command[1:], status=1 if command[0] == "rescan" else 0)
+    restored.start()
+    assert read(single_attempts(restored, signature_version=UNSIGNED), "key") == "AccessDenied"
+    assert restored.read("bucket", "key") == b"secret"
+
+
 def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(used, tmp_path):
     storage = {"backend": "aws", "aws": {**used.upstream.storage["aws"], "prefix": used.prefix}}
     code = environment_of(LAST_RELEASE, tmp_path / "release")

@@ -2,8 +2,8 @@
 
 Policies can allow and deny by the tags of an object, so keeping a tag and removing it can both expose data:
 
-- A tag stays if its removal could give access: it meets a Deny, or it fails an Allow.
-- Otherwise it stays if a Deny names its key, unless it could give access itself.
+- A tag stays if it meets a Deny.
+- Otherwise it stays if it fails an Allow or a Deny names its key, unless it could give access itself.
 
 Only the conditions of policies are compared, not their principals and actions, which errs towards keeping.
 """
@@ -93,13 +93,13 @@ class RestrictingTags:
         return "&".join(kept).encode() or None
 
     async def _stays(self, key: str, value: str, conditions: Sequence[TagCondition], arn: str) -> bool:
-        is_named = False
+        may_restrict = False
         may_give_access = False
         for condition in conditions:
             if condition.tag_key not in (key, None):
                 continue
             if condition.is_deny and condition.tag_key == key:
-                is_named = True
+                may_restrict = True
             if not condition.may_cover(arn):
                 continue
 
@@ -109,14 +109,16 @@ class RestrictingTags:
             with_tag = condition.holds_with_tag(key, value)
             without_tag = condition.holds_without_tag
             if with_tag is not permits and without_tag is not refuses:
-                return True
+                if condition.is_deny:
+                    return True
+                may_restrict = True
             if with_tag is not refuses and without_tag is not permits:
                 may_give_access = True
 
         if may_give_access:
             return False
         notes = [await self._metadata.iam_document(name) for name in (SESSION_TAG + key, SESSION_TAG)]
-        return is_named or any(note is not None for note in notes)
+        return may_restrict or any(note is not None for note in notes)
 
     async def _conditions_of_users(self, *, has_dialect: bool) -> list[TagCondition]:
         """The conditions of all managed policies, and of the policies of users, groups and access keys."""

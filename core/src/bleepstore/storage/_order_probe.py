@@ -28,14 +28,15 @@ async def check_order(cloud: CloudBucket, url: str) -> None:
     disorder = await _find_disorder(cloud)
     if disorder is None:
         return
-    command = f"bleepstore import DIR {shlex.quote(url)}"
+    # Without the slash, an import from s3:// would also copy the folders whose names begin alike.
+    command = f"bleepstore import DIR {shlex.quote(f'{url}/' if cloud.prefix else url)}"
     if url.startswith("s3://"):
         scheme = urlsplit(cloud.endpoint()).scheme
-        command = f"`{command} --endpoint {scheme}://{await cloud.service()}`"
+        command += f" --endpoint {scheme}://{await cloud.service()}"
     raise Unsupported(
         f"{url}: cannot be served in place, because the service does not list keys in order, and clients "
         f"such as `sync --delete` would delete objects: {disorder}. An import needs no order: to copy the "
-        f"objects into a local store, run {command} with a new DIR and without this configuration"
+        f"objects into a local store, run `{command}` with a new DIR and without this configuration"
     )
 
 

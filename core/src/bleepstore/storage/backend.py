@@ -109,6 +109,10 @@ class Unavailable(StorageFault):
     """The backend does not answer. The same call may succeed later."""
 
 
+class Archived(Unavailable):
+    """The cloud has the data in an archive, from which someone must restore it."""
+
+
 class DiskUnavailable(Unavailable):
     """One of several disks is missing, or cannot do this work.
 

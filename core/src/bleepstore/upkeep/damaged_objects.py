@@ -211,7 +211,9 @@ async def _check(services: Services, damaged: Location) -> Literal["damaged", "r
         return "damaged"
     if damaged.content is None or (record is not None and record.inline and record.blob == damaged.blob):
         return "whole"
-    return "damaged" if record is not None and content_of(record) == damaged.content else "replaced"
+    # A stored problem can lack the token.
+    is_same = record is not None and f"{content_of(record)}/".startswith(f"{damaged.content}/")
+    return "damaged" if is_same else "replaced"
 
 
 def content_of(record: ObjectRecord) -> str:

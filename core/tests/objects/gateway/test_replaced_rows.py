@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 from bleepstore.metadata.commands import CommitObject, PutBucketDocument, PutIamDocuments, PutObjectDocument
 from bleepstore.sqlite.reads import SqliteReads
+from bleepstore.storage.backend import Archived
 
 pytestmark = [pytest.mark.anyio, pytest.mark.ci]
 
@@ -72,6 +73,7 @@ async def test_new_bytes_get_the_buckets_owner_and_no_acl(server, monkeypatch, e
         ("public", [statement("Deny", "StringNotEquals", "public")], False),
         ("secret", [statement("Allow", "StringNotEquals", "secret")], True),
         ("secret", [statement("Allow", "Null", True)], True),
+        ("public", [statement("Allow", "StringNotEquals", "public"), ALLOW_PUBLIC], False),
         ("public", [statement("Deny", "Null", "true")], False),
         ("public", [statement("Deny", "StringLike", "p*"), ALLOW_PUBLIC], True),
         ("public", [statement("Deny", "Null", False, resource="arn:aws:s3:::other/*"), ALLOW_PUBLIC], False),
@@ -149,3 +151,21 @@ async def test_only_the_same_bytes_keep_acl_tags_and_annotations(server, monkeyp
     assert (properties.tags is not None) == is_same
     assert (properties.attributes.storage_class == "STANDARD_IA") == is_same
     assert (annotation.status == 200) == is_same
+
+
+async def test_archived_object_that_cannot_be_compared_stays_usable(server, monkeypatch):
+    await server.put("/bucket/key", b"old", x_amz_tagging="a=b")
+    stat = server.gateway.storage.stat
+
+    async def stat_without_md5(name):
+        return replace(await stat(name), etag=f"{'0' * 32}-2")
+
+    async def refuse(*arguments):
+        raise Archived("bucket/key: InvalidObjectState")
+
+    monkeypatch.setattr(server.gateway.storage, "stat", stat_without_md5)
+    monkeypatch.setattr(server.gateway.storage, "open", refuse)
+    server.upstream.put("bucket", "key", b"new")
+
+    assert (await server.send("HEAD", "/bucket/key")).status == 200
+    assert (await server.row("key")).properties.tags is None

@@ -22,6 +22,7 @@ from bleepstore.storage import (
     Unsupported,
 )
 from bleepstore.storage._cloud_bucket import CONCLUSIVE_STATUSES
+from bleepstore.storage.backend import Archived
 from bleepstore.storage.threads import ACCESS_STATUSES, STATUSES, encryption_refused, fault_of
 from botocore.exceptions import (
     BotoCoreError,
@@ -58,7 +59,7 @@ _CODES: dict[str, type[StorageFault]] = {
     "IncompleteBody": Unavailable,
     "InternalError": Unavailable,
     "InvalidDigest": BackendFailed,
-    "InvalidObjectState": Unavailable,  # 403: the object is in an archive
+    "InvalidObjectState": Archived,  # 403
     "InvalidPart": BlobMissing,  # 400: the part was replaced
     "InvalidPartOrder": BackendFailed,
     "InvalidRange": TokenMismatch,  # 416: the object is shorter now
@@ -130,7 +131,8 @@ def kind(error: Exception) -> type[StorageFault]:
         fault = _CODES.get(code(error)) or _kind_of_status(error)
         if error.operation_name in _SIGN_IN_OPERATIONS:
             return Unavailable if fault is Unavailable or status(error) >= 500 else AccessRefused
-        return EncryptionRefused if fault is not Unavailable and _is_about_encryption(error) else fault
+        is_refusal = not issubclass(fault, Unavailable)
+        return EncryptionRefused if is_refusal and _is_about_encryption(error) else fault
     if isinstance(error, ParamValidationError):
         return Unsupported
     if isinstance(error, NoCredentialsError | PartialCredentialsError | SSOError | TokenRetrievalError):

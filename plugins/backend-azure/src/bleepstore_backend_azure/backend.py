@@ -88,8 +88,8 @@ class AzureBackend(AzureContainer):
             raise Unsupported(
                 f"{self.place}: the account has a hierarchical namespace, in which different keys such as "
                 "a/b and a//b reach the same blob, so a gateway cannot write there: use an account with a "
-                "flat namespace, serve the container with --files and --read-only, or copy it into a local "
-                "store with the import command"
+                "flat namespace, or serve the container with --files and --read-only. To move the data, use "
+                "the import command with an az:// URL, or export an existing gateway"
             )
 
     async def stop(self) -> None:

@@ -29,6 +29,7 @@ from bleepstore.storage import (
     Unsupported,
 )
 from bleepstore.storage._cloud_bucket import CONCLUSIVE_STATUSES
+from bleepstore.storage.backend import Archived
 from bleepstore.storage.threads import ACCESS_STATUSES, STATUSES, encryption_refused, fault_of
 from requests.exceptions import ChunkedEncodingError
 from urllib3.exceptions import HTTPError
@@ -37,7 +38,7 @@ ARCHIVED = ("BlobArchived", "BlobBeingRehydrated")
 """409: the blob is in the archive tier, or is leaving it, which takes hours."""
 
 _CODES: dict[str, type[StorageFault]] = {
-    **dict.fromkeys(ARCHIVED, Unavailable),
+    **dict.fromkeys(ARCHIVED, Archived),
     "BlobAlreadyExists": TokenMismatch,  # 409: If-None-Match: *
     "BlobImmutableDueToLegalHold": Unsupported,  # 409
     "BlobImmutableDueToPolicy": Unsupported,  # 409
@@ -103,7 +104,7 @@ def kind(error: AzureError) -> type[StorageFault]:
         fault = _CODES.get(code(error)) or _kind_of_status(error.status_code, code(error))
         # Errors of Key Vault may concern the key of the whole account. They stay refusals of access.
         about_scope = "Encryption" in code(error) and not code(error).startswith("KeyVault")
-        return EncryptionRefused if about_scope and fault is not Unavailable else fault
+        return EncryptionRefused if about_scope and not issubclass(fault, Unavailable) else fault
     if isinstance(error, ClientAuthenticationError):  # there are no credentials, so nothing was sent
         return AccessRefused
     # If the connection breaks within a body, the SDK wraps that error in a plain HttpResponseError.

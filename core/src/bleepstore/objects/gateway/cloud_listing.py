@@ -10,7 +10,7 @@ from bleepstore.objects.gateway.engines import blob_of
 from bleepstore.objects.gateway.same_bytes import has_same_bytes
 from bleepstore.objects.gateway.served_values import served_date, served_etag
 from bleepstore.storage._cloud_bucket import CloudBucket
-from bleepstore.storage._cloud_walk import CloudWalk, Found, common_prefix
+from bleepstore.storage._cloud_walk import LAST_ASTRAL, CloudWalk, Found, common_prefix
 from bleepstore.storage._key_aliases import odd_beginning
 from bleepstore.storage.backend import Unordered
 from bleepstore.storage.native import UpstreamObject
@@ -42,7 +42,7 @@ async def list_cloud(
     group = common_prefix(after, prefix, delimiter)
     if group is not None and group != after:
         # The clouds disagree on a start within a common prefix. It is listed if it has a later key.
-        if await is_real_prefix(cloud, group) and await _first(cloud, group, "", after) is not None:
+        if await is_real_prefix(cloud, group) and await _first(cloud, group, after) is not None:
             found.append((group, None))
         after = group
 
@@ -73,14 +73,17 @@ async def is_real_prefix(cloud: CloudBucket, prefix: str) -> bool:
     # A read-only gateway cannot test the service, and SeaweedFS lists `a/b` as `a//b` if it is asked for that
     # prefix. A listing that names no odd slash shows whether such keys exist.
     plain = odd[:-1]
-    just_before = plain + chr(ord(odd[-1]) - 1) + "\U0010fffd"
-    page = await cloud.read_page(plain, cloud.accepted_start(just_before), None, PAGE, by_folder=False)
-    return any(key.startswith(odd) for key, _ in page.objects)
+    just_before = plain + chr(ord(odd[-1]) - 1) + LAST_ASTRAL
+    try:
+        first = await _first(cloud, plain, just_before)
+    except Unordered:  # the service lists a tree of files, which cannot have such names
+        return False
+    return first is not None and first.startswith(odd)
 
 
-async def _first(cloud: CloudBucket, prefix: str, delimiter: str, after: str) -> str | None:
-    """The first name of a listing."""
-    walk = CloudWalk(cloud, prefix, delimiter, after)
+async def _first(cloud: CloudBucket, prefix: str, after: str) -> str | None:
+    """The first key of a listing."""
+    walk = CloudWalk(cloud, prefix, "", after)
     size = LOOKAHEAD
     while not walk.is_done:
         if found := await walk.read(size):
@@ -125,7 +128,7 @@ async def _entry(
     return ObjectEntry(
         key=listed.key,
         size=listed.size,
-        etag=row.etag,
+        etag=served_etag(cloud, listed, row),
         modified=row.modified if cloud.is_at(blob_of(row), listed) else served_date(listed),
         owner=row.properties.owner,
         version=None,

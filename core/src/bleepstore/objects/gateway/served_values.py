@@ -5,12 +5,24 @@ A listing of the cloud shows less than HEAD does, but clients must get the same 
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from bleepstore.metadata import ObjectRecord
 from bleepstore.metadata.encryption import SSE_KMS
 from bleepstore.objects.gateway.engines import etag_of_token
+from bleepstore.objects.gateway.same_bytes import has_same_bytes
 from bleepstore.storage.native import NativeBackend, UpstreamObject
 
 
-def served_etag(storage: NativeBackend, upstream: UpstreamObject) -> str:
+def served_etag(storage: NativeBackend, upstream: UpstreamObject, row: ObjectRecord | None = None) -> str:
+    """The ETag of the row if a listing would show that the object has its bytes, otherwise the cloud's."""
+    etag = _listed_etag(storage, upstream)
+    if row is not None and has_same_bytes(storage, row, replace(upstream, etag=etag)):
+        return row.etag
+    return etag
+
+
+def _listed_etag(storage: NativeBackend, upstream: UpstreamObject) -> str:
     if storage.repeats_tokens:
         return upstream.token  # S3's own ETag, because its listings do not show whether that is an MD5
     # Google's listings omit the MD5 of an object with a KMS key.

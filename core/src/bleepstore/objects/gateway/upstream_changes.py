@@ -37,6 +37,7 @@ from bleepstore.storage import (
     Unsupported,
 )
 from bleepstore.storage._cloud_bucket import cloud_of, served_cloud
+from bleepstore.storage.backend import Archived
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.storage.watched import WatchedBackend
 
@@ -105,7 +106,7 @@ async def adopt(
             encryption = _encryption(upstream, row, same_bytes=has_same_token)
         try:
             if row_of_same_bytes is not None:
-                etag = row_of_same_bytes.etag
+                etag = served_etag(engines.storage, upstream, row) if is_served else row_of_same_bytes.etag
             else:
                 etag, is_same = await _compare(engines, upstream, bucket_record, row)
                 row_of_same_bytes = row if is_same else None
@@ -185,7 +186,7 @@ async def _compare(
     checksum = await known_checksum(engines.metadata, row)
     try:
         digests = await _digests(engines, upstream, checksum)
-    except (AccessRefused, BackendFailed, Unsupported):
+    except (AccessRefused, Archived, BackendFailed, Unsupported):
         if not etag:
             raise
         return etag, False
