@@ -5,7 +5,7 @@ from azure.storage.blob import BlobServiceClient, ContainerClient, ContentSettin
 from botocore.exceptions import ClientError
 
 from tests.modes.gateways.foreign import Held
-from tests.modes.gateways.used_buckets import AZURE, MARKER, keys_of, refusal, scanned, status_code, status_of
+from tests.modes.gateways.used_buckets import AZURE, MARKER, keys_of, refusal, status_code, status_of
 from tests.support.emulators import faulty_http
 from tests.support.emulators.azure_namespace import with_directories
 from tests.support.emulators.upstreams import BUCKET
@@ -44,7 +44,7 @@ def test_directory_stub_is_named_but_not_served(used):
     put_with_folder_metadata(used, "marker/")
     put_with_folder_metadata(used, "has data", b"data")
     used.put("dataset/part-0.parquet")
-    server = scanned(used.served("--read-only"))
+    server = used.served("--read-only").start()
 
     assert status_code(server.s3.head_object, Bucket=BUCKET, Key="dataset") == 404
     assert keys_of(server) == {"dataset/part-0.parquet", "marker/", "has data"}
@@ -54,7 +54,7 @@ def test_directory_stub_is_named_but_not_served(used):
 def test_write_over_a_directory_stub_gets_400(used):
     put_with_folder_metadata(used, "dataset")
     used.put("source")
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
     at = {"Bucket": BUCKET, "Key": "dataset"}
 
     assert status_code(s3.put_object, **at, Body=b"ours") == 400
@@ -63,7 +63,7 @@ def test_write_over_a_directory_stub_gets_400(used):
 
 
 def test_write_that_would_become_a_directory_stub_gets_400(used):
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
     at = {"Bucket": BUCKET, "Key": "dataset", "Metadata": FOLDER}
 
     assert status_code(s3.put_object, **at) == 400
@@ -85,7 +85,7 @@ def test_hierarchical_namespace_can_only_be_read(used, proxy):
     proxy.arm(report_hierarchical_namespace, times=100, target="restype=account")
     assert "--read-only" in refusal(used.served(endpoint=proxy.endpoint))
     assert used.names() == set()
-    scanned(used.served("--read-only", endpoint=proxy.endpoint))
+    used.served("--read-only", endpoint=proxy.endpoint).start()
 
 
 @pytest.mark.parametrize("as_bucket", [None, BUCKET])
@@ -116,7 +116,7 @@ def test_start_fails_if_an_outage_hides_the_kind_of_namespace(used, proxy):
 
 def test_blob_with_an_empty_metadata_value_is_listed(used, blob):
     blob.upload_blob(b"", metadata={"note": ""})
-    server = scanned(used.served())
+    server = used.served().start()
 
     assert keys_of(server) == {"theirs"}
     assert server.s3.head_object(**THEIRS)["Metadata"] == {"note": ""}
@@ -125,7 +125,7 @@ def test_blob_with_an_empty_metadata_value_is_listed(used, blob):
 def test_delete_of_a_blob_with_snapshots_is_refused(used, blob):
     blob.upload_blob(b"backed up")
     blob.create_snapshot()
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
 
     with pytest.raises(ClientError, match=r"InvalidRequest.*cannot delete.*SnapshotsPresent"):
         s3.delete_object(**THEIRS)
@@ -135,7 +135,7 @@ def test_delete_of_a_blob_with_snapshots_is_refused(used, blob):
 def test_write_or_delete_of_a_leased_blob_gets_400(used, blob):
     blob.upload_blob(b"leased")
     blob.acquire_lease()
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
 
     with pytest.raises(ClientError, match=r"InvalidRequest.*LeaseIdMissing"):
         s3.put_object(**THEIRS, Body=b"ours")
@@ -146,7 +146,7 @@ def test_write_or_delete_of_a_leased_blob_gets_400(used, blob):
 def test_append_blob_is_served_although_its_md5_is_outdated(used, blob):
     blob.create_append_blob(content_settings=WRONG_MD5)
     blob.append_block(b"line")
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
 
     reply = s3.get_object(**THEIRS)
     assert reply["Body"].read() == b"line"
@@ -156,7 +156,7 @@ def test_append_blob_is_served_although_its_md5_is_outdated(used, blob):
 def test_wrong_md5_of_a_block_blob_gets_a_remedy_that_keeps_the_data(used, blob):
     blob.upload_blob(b"intact")
     blob.set_http_headers(WRONG_MD5)
-    server = scanned(used.served())
+    server = used.served().start()
     assert status_code(server.s3.get_object, **THEIRS) == 500
     problems = wait_for(
         lambda: [one for one in status_of(server)["problems"] if one["kind"] == "damaged-object"]

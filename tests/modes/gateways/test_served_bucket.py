@@ -23,7 +23,6 @@ from tests.modes.gateways.used_buckets import (
     S3,
     in_each_cloud,
     keys_of,
-    scanned,
     status_code,
 )
 from tests.modes.gateways.verdict import judge, reasons
@@ -101,7 +100,7 @@ def test_sync_gives_the_content_of_a_busy_untidy_bucket(used, churn, tmp_path):
     refused = "Acme Inc./inv.pdf" if used.backend == "azure" else "a/./b"
     used.put(refused)
 
-    server = scanned(used.served())
+    server = used.served().start()
     assert sync(server, tmp_path / "down", "--exclude", "busy/*") == expected
 
     churn()
@@ -116,7 +115,7 @@ def test_sync_gives_the_content_of_a_busy_untidy_bucket(used, churn, tmp_path):
     indirect=["emulator"],
 )
 def test_basic_object_tests_of_the_kit_pass(used, pins):
-    server = scanned(used.served("--as-bucket", one_bucket_kit.BUCKET, prelude=INTERVALS.format(1)))
+    server = used.served("--as-bucket", one_bucket_kit.BUCKET, prelude=INTERVALS.format(1)).start()
     areas = "objects.py or ranges.py or deletes.py or conditions.py or copies.py or multipart.py"
     report = conformance(
         server.url, areas, first=FIRST, program=[sys.executable, "-P", one_bucket_kit.__file__]
@@ -129,7 +128,7 @@ def test_basic_object_tests_of_the_kit_pass(used, pins):
 
 @in_each_cloud
 def test_objects_of_another_program_are_usable_without_a_row(used):
-    s3 = scanned(used.served(prelude=ONCE)).s3
+    s3 = used.served(prelude=ONCE).start().s3
     for name in ("read", "head", "copy", "delete", "batch", "kept", "matched", "replaced"):
         used.put(name)
 
@@ -154,7 +153,7 @@ def test_objects_of_another_program_are_usable_without_a_row(used):
 @in_each_cloud
 def test_key_that_would_be_rewritten_gets_400_in_every_operation(used):
     used.put("private/x")
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
     before = used.cloud.names("")
     for key in (*REWRITTEN, *REWRITTEN_BY[used.backend]):
         at = {"Bucket": BUCKET, "Key": key}
@@ -180,7 +179,7 @@ def test_key_that_would_be_rewritten_gets_400_in_every_operation(used):
 def test_similar_keys_do_not_reach_another_object(used):
     used.prefix = ""
     used.put("private/x")
-    s3 = scanned(used.served(prelude=ONCE)).s3
+    s3 = used.served(prelude=ONCE).start().s3
     for key in (
         "/private/x",
         "private//x",
@@ -209,7 +208,7 @@ def test_read_only_gateway_returns_no_object_that_the_service_takes_for_the_key(
 
     used.put("private/x")
     with faulty_http.faulty(used.endpoint) as proxy:
-        s3 = scanned(used.served("--read-only", endpoint=proxy.endpoint, prelude=ONCE)).s3
+        s3 = used.served("--read-only", endpoint=proxy.endpoint, prelude=ONCE).start().s3
         proxy.arm(merge_slashes, times=9, method="HEAD", target="private//x")
         assert status_code(s3.head_object, Bucket=BUCKET, Key="private//x") == 404
 
@@ -217,7 +216,7 @@ def test_read_only_gateway_returns_no_object_that_the_service_takes_for_the_key(
 @pytest.mark.parametrize("emulator", ["aws(seaweedfs)"], indirect=True)
 def test_read_only_gateway_does_not_believe_a_listing_that_repeats_the_requested_name(used):
     used.put("private/x")
-    server = scanned(used.served("--read-only", prelude=ONCE))
+    server = used.served("--read-only", prelude=ONCE).start()
     for key in ("private//x", "private\\x", "private/x/", "/private/x"):
         assert status_code(server.s3.get_object, Bucket=BUCKET, Key=key) in (400, 404), key
         assert server.s3.list_objects_v2(Bucket=BUCKET, Prefix=key)["KeyCount"] == 0, key
@@ -227,20 +226,20 @@ def test_read_only_gateway_does_not_believe_a_listing_that_repeats_the_requested
 @pytest.mark.parametrize("emulator", ["aws(minio)"], indirect=True)
 def test_internal_name_of_a_folder_marker_in_minio_gets_400(used):
     used.put("private/")
-    s3 = scanned(used.served("--read-only")).s3
+    s3 = used.served("--read-only").start().s3
     assert status_code(s3.get_object, Bucket=BUCKET, Key="private__XLDIR__") == 400
 
 
 @in_each_cloud
 def test_read_only_gateway_serves_a_key_with_an_empty_segment(used):
     used.put("a//b")
-    s3 = scanned(used.served("--read-only")).s3
+    s3 = used.served("--read-only").start().s3
     assert s3.list_objects_v2(Bucket=BUCKET, Prefix="a//")["KeyCount"] == 1
     assert s3.get_object(Bucket=BUCKET, Key="a//b")["Body"].read() == b"theirs"
 
 
 def test_private_objects_are_hidden_and_protected(used):
-    server = scanned(used.served())
+    server = used.served().start()
     marker = used.get(MARKER)
     at = {"Bucket": BUCKET, "Key": MARKER}
     assert keys_of(server) == set()
@@ -254,7 +253,7 @@ def test_private_objects_are_hidden_and_protected(used):
 
 def test_denied_request_causes_no_call_to_the_cloud(used):
     with faulty_http.faulty(used.endpoint) as proxy:
-        server = scanned(used.served(endpoint=proxy.endpoint, prelude=ONCE))
+        server = used.served(endpoint=proxy.endpoint, prelude=ONCE).start()
         used.put("secret")
         assert status_code(server.client(SECOND).get_object, Bucket=BUCKET, Key="secret") == 403
         assert [request for request in proxy.seen if "secret" in request.target] == []
@@ -266,7 +265,7 @@ def test_object_with_metadata_that_no_header_can_hold_is_served(used):
     used.cloud.put(
         used.prefix + "odd", Held(b"theirs", "text/plain", "\U0001f600\r\nx-injected: 1", metadata)
     )
-    server = scanned(used.served())
+    server = used.served().start()
     reply = server.s3.get_object(Bucket=BUCKET, Key="odd")
     assert reply["Body"].read() == b"theirs"
     assert reply["Metadata"]["two%20words"] == "x"
@@ -287,7 +286,7 @@ def test_object_that_could_only_be_listed_gets_its_headers_once_it_is_readable(u
 
 
 def test_other_buckets_and_expiring_rules_are_refused(used):
-    s3 = scanned(used.served()).s3
+    s3 = used.served().start().s3
     assert status_code(s3.create_bucket, Bucket="other") == 400
     assert status_code(s3.delete_bucket, Bucket=BUCKET) == 400
     put_rules = s3.put_bucket_lifecycle_configuration

@@ -10,7 +10,6 @@ from tests.modes.gateways.used_buckets import (
     keys_of,
     printed_command,
     refusal,
-    scanned,
     status_code,
     status_of,
 )
@@ -28,7 +27,7 @@ TAGS = [{"Key": "kept", "Value": "yes"}]
 def tagged(used):
     """A running server with one tagged object."""
     used.put("a")
-    server = scanned(used.served())
+    server = used.served().start()
     server.s3.put_object_tagging(Bucket=BUCKET, Key="a", Tagging={"TagSet": TAGS})
     return server
 
@@ -71,7 +70,7 @@ def test_store_refuses_a_bucket_of_the_same_name_at_another_service(used, tagged
 
 def test_failed_first_start_does_not_tie_the_store(used):
     assert "no-such-bucket" in refusal(used.served("--files", "s3://no-such-bucket"))
-    assert keys_of(scanned(used.served())) == set()
+    assert keys_of(used.served().start()) == set()
 
 
 @pytest.mark.parametrize("content", ["bucket", "user"])
@@ -91,7 +90,7 @@ def test_read_only_gateway_writes_nothing_and_can_become_writable(used):
     used.put("a")
     used.put(MARKER, b"of another program")
     with faulty_http.faulty(used.endpoint) as proxy:
-        server = scanned(used.served("--read-only", endpoint=proxy.endpoint))
+        server = used.served("--read-only", endpoint=proxy.endpoint).start()
         s3 = server.s3
         assert s3.get_object(Bucket=BUCKET, Key="a")["Body"].read() == b"theirs"
         for call in (s3.put_object, s3.delete_object, s3.create_multipart_upload):
@@ -135,14 +134,14 @@ def test_commands_read_the_url_from_the_running_store(tagged, tmp_path):
 @pytest.mark.parametrize("options", [(), ("--read-only",)])
 def test_steps_that_salvage_prints_serve_the_bucket_again(used, tmp_path, options):
     used.put("a")
-    lost = scanned(used.served(*options))
+    lost = used.served(*options).start()
     lost.stop()
     new = used.served(name="new")
     serve = printed_command(lost.run("salvage", then=[new.data], status=2), "serve")
     new.arguments = [*serve, "--port", "0"]
     if not options:
         run(*printed_command(refusal(new), "import"), environ=new.environ)
-    assert keys_of(scanned(new)) == {"a"}
+    assert keys_of(new.start()) == {"a"}
 
 
 @pytest.mark.parametrize("scheme", ["", "file://"])
@@ -157,11 +156,11 @@ def test_restored_store_keeps_its_url_and_tags(used, tagged, tmp_path, scheme):
     restored = used.served(name="restored")
     assert f"--files {used.url}" in restored.run("restore", then=backup)
     assert "clean" in restored.run("rescan")
-    assert tags_of(scanned(restored)) == TAGS
+    assert tags_of(restored.start()) == TAGS
 
     trial = used.served(name="trial")
     trial.run("restore", then=[*backup, "--trial"])
-    assert tags_of(scanned(trial)) == TAGS
+    assert tags_of(trial.start()) == TAGS
     assert status_code(trial.s3.delete_object, Bucket=BUCKET, Key="a") == 403
 
 
@@ -187,7 +186,7 @@ def test_url_with_an_invalid_bucket_name_asks_for_as_bucket(used):
 
 def test_all_workers_serve_a_new_store(used):
     used.put("a")
-    server = scanned(used.served("--workers", "2"))
+    server = used.served("--workers", "2").start()
     for _ in range(6):
         assert server.client().list_objects_v2(Bucket=BUCKET)["KeyCount"] == 1
 

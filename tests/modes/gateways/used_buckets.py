@@ -120,10 +120,6 @@ def status_of(server: ServerProcess) -> dict:
     return json.loads(run_command("status", "--json", *arguments, env=environment()).stdout)
 
 
-def scanned(server: ServerProcess) -> ServerProcess:
-    return server.start()
-
-
 def keys_of(server: ServerProcess, bucket: str = BUCKET) -> set[str]:
     return {entry["Key"] for entry in server.s3.list_objects_v2(Bucket=bucket).get("Contents", ())}
 

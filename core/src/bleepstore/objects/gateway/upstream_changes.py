@@ -212,7 +212,7 @@ def _encryption(upstream: UpstreamObject, row: ObjectRecord | None, *, same_byte
         return reported
     if same_bytes and row is not None and row.properties.attributes.headers:
         # A client wrote it without encryption, and the cloud applied its default. A row without headers
-        # comes from a scan that could only list the object.
+        # comes from a gateway that could only list the object.
         return None
     has_kms_key = reported is not None and reported.algorithm in (SSE_KMS, DSSE_KMS)
     return reported if has_kms_key else None

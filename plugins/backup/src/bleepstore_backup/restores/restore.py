@@ -286,7 +286,7 @@ class NewStore:
         foreign_schema = check_schema(temporary)
         if self.is_opaque:
             check_blob_names(temporary)
-        # A served folder or bucket is scanned anyway.
+        # A served folder is scanned anyway, and a served bucket asks its cloud for each request.
         is_served = self.serves_folder or bool(served_bucket_options(temporary))
         needs_rescan = self.objects is None and not (is_served or self.is_opaque)
         with contextlib.closing(connect(temporary, read_only=False)) as connection:
