@@ -398,6 +398,8 @@ class App:
             await asyncio.to_thread(check_not_lost, replace(self._configured, sections=sections))
         if (trial := self._hooks.trial) is not None:
             objects.is_read_only = trial.is_read_only
+        if record and self._configured.server.for_tests:
+            check_engines_for_tests(self._configured, metadata, storage)  # before any request to a cloud
         # Commands that only read must open the store in front of any service.
         checks_cloud = (
             (record or create) and self.storage is None and self._settings.storage.backend in CLOUDS
@@ -406,7 +408,7 @@ class App:
         if checks_cloud and is_missing:  # now, so that a refusal leaves no store behind
             await self._check_cloud(objects, None, is_new=True, serves=record)
         if record and self._configured.server.for_tests:
-            await start_for_tests(self._configured, metadata, storage, {"id": new_id(), "at": clock()})
+            await start_for_tests(self._configured, metadata, {"id": new_id(), "at": clock()})
         elif not (shared and await metadata.attach()):
             await metadata.start()
         await self._bind_served_bucket(metadata, storage, serves=record)

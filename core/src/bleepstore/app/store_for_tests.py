@@ -13,11 +13,8 @@ from bleepstore.storage import StorageBackend
 OPTION = "--for-tests (server.for_tests)"
 
 
-async def start_for_tests(
-    settings: Settings, metadata: MetadataEngine, storage: StorageBackend, stamp: Stamp
-) -> None:
+async def start_for_tests(settings: Settings, metadata: MetadataEngine, stamp: Stamp) -> None:
     """Start the metadata engine and mark a new store. Raises StartFailed, and leaves the store unchanged."""
-    check_engines_for_tests(settings, metadata, storage)
     await metadata.start()
     await _mark_store(settings, metadata, stamp)
 
