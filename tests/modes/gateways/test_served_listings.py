@@ -112,6 +112,16 @@ def test_listing_of_a_service_without_order_is_right_or_fails(used, expected):
             assert error.response["Error"]["Code"] == "NotImplemented"  # noqa: PT017
 
 
+@pytest.mark.parametrize("emulator", ["aws(seaweedfs)"], indirect=True)
+def test_first_page_fails_if_only_a_later_one_would_go_backwards(used):
+    for key in ("s/data.csv", *(f"s/data/{number}" for number in range(6))):
+        used.put(key)
+    s3 = used.served("--read-only", prelude=ONCE + SMALL_PAGES).start().s3
+    # `sync --delete` would delete its copy of data.csv as soon as it had this page.
+    assert status_code(s3.list_objects_v2, Bucket=BUCKET) == 501
+    assert status_code(s3.list_objects_v2, Bucket=BUCKET, Prefix="s/data/") == 200
+
+
 @in_each_cloud
 def test_listing_shows_each_change_at_once_and_agrees_with_head(used):
     s3 = used.served(prelude=ONCE).start().s3

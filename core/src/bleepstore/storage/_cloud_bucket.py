@@ -160,6 +160,10 @@ class CloudBucket(CloudBackend):
         """Whether a service that has not been tested may take this key for another one."""
         return False
 
+    def may_list_as_tree(self) -> bool:
+        """Whether a service that has not been tested may list ``a/b`` before ``a.csv``."""
+        return False
+
     def key_of(self, name: str) -> tuple[str, str] | None:
         """Bucket and key of a name, or ``None`` if it is not the name of any key."""
         if self.as_bucket is None:

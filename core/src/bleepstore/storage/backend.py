@@ -137,7 +137,8 @@ class Unordered(Unsupported):
     def __init__(self) -> None:
         super().__init__(
             "the service does not list its objects in order, so `sync --delete` would delete existing ones. "
-            "Copy them into a local store with `bleepstore import DIR URL`, which needs no order"
+            "Copy them into a local store with `bleepstore import DIR URL --endpoint SERVICE`, which needs "
+            "no order"
         )
 
 

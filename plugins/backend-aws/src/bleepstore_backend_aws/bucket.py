@@ -75,6 +75,9 @@ class AwsBucket(CloudBucket):
     def may_be_alias(self, key: str) -> bool:
         return has_odd_slashes(self.prefix + key) and self.endpoint() != AWS
 
+    def may_list_as_tree(self) -> bool:
+        return self.read_only and self.endpoint() != AWS
+
     async def confirm_encryption(self, requested: UpstreamEncryption | None) -> None:
         """Test an algorithm before its first write, because services other than AWS may ignore the headers.
 

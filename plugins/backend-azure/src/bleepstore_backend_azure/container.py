@@ -55,6 +55,9 @@ class AzureContainer(CloudBucket):
     def endpoint(self) -> str:
         return str(self.container.url)
 
+    def may_list_as_tree(self) -> bool:
+        return self.read_only  # the account may have a hierarchical namespace
+
     def delete_at(self, name: str, token: str | None) -> None:
         """Delete a blob with this token, if it exists. Runs in a thread."""
         if token is None:

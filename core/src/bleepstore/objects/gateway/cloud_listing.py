@@ -12,6 +12,7 @@ from bleepstore.objects.gateway.served_values import served_date, served_etag
 from bleepstore.storage._cloud_bucket import CloudBucket
 from bleepstore.storage._cloud_walk import LAST_ASTRAL, CloudWalk, Found, common_prefix
 from bleepstore.storage._key_aliases import odd_beginning
+from bleepstore.storage._tree_order import check_next_folder, check_open_folders
 from bleepstore.storage.backend import Unordered
 from bleepstore.storage.native import UpstreamObject
 from bleepstore.turns import in_turns
@@ -53,14 +54,23 @@ async def list_cloud(
     while not walk.is_done and len(found) <= limit and not (found and walk.calls >= enough_calls):
         found += await walk.read(size)
         size = PAGE
-    if cloud.read_only and delimiter == "/" and 0 < limit < len(found):
-        await _check_next_page(cloud, prefix, found[limit - 1][0], found[limit:])
+
+    page = found[:limit]
+    is_truncated = len(found) > limit or not walk.is_done
+    if page and is_truncated and cloud.may_list_as_tree():
+        last = page[-1][0]
+        if not walk.is_done:
+            await check_open_folders(cloud, prefix, after, last)
+        if delimiter == "/":
+            await check_next_folder(
+                cloud, prefix, last, [name for name, listed in found[limit:] if not listed]
+            )
 
     entries = [
         name if listed is None else await _entry(metadata, cloud, bucket, listed)
-        async for name, listed in in_turns(found[:limit])
+        async for name, listed in in_turns(page)
     ]
-    return Listing(entries=entries, truncated=len(found) > limit or not walk.is_done)
+    return Listing(entries=entries, truncated=is_truncated)
 
 
 async def is_real_prefix(cloud: CloudBucket, prefix: str) -> bool:
@@ -90,24 +100,6 @@ async def _first(cloud: CloudBucket, prefix: str, after: str) -> str | None:
             return found[0][0]
         size = PAGE
     return None
-
-
-async def _check_next_page(cloud: CloudBucket, prefix: str, last: str, rest: list[Found]) -> None:
-    """Raise Unordered if the next page would silently skip a folder.
-
-    A reply has separate lists of objects and folders, so it does not show that a service puts ``a/`` before
-    ``a.csv``. If a page ends between the two, such a service would never list ``a/``.
-    """
-    folders = (name for name, listed in rest if listed is None and last.startswith(name[:-1]))
-    folder = next(folders, None)
-    if folder is None:
-        return
-    walk = CloudWalk(cloud, prefix, "/", last)
-    names: list[str] = []
-    while not walk.is_done and not (names and names[-1] >= folder):
-        names += [name for name, _ in await walk.read(PAGE)]
-    if folder not in names:
-        raise Unordered
 
 
 async def _entry(

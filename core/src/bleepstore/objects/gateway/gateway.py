@@ -164,7 +164,7 @@ class GatewayObjects(ObjectStore):
             if await self.metadata.bucket(command.name) is None:
                 raise FolderInUse(
                     f"the cloud already has objects in the folder {command.name}/. To make it a bucket, run "
-                    f"`bleepstore import --bucket {command.name} DIR`"
+                    f"`bleepstore import --bucket {command.name} DIR` with the server's configuration"
                 )
         return await super().create_bucket(command)
 

@@ -114,7 +114,7 @@ async def _create(x: Exchange, command: CreateBucket) -> None:
         try:
             await x.services.objects.create_bucket(command)
         except FolderInUse as fault:
-            message = f"The bucket was not created, because {fault} on the server."
+            message = f"The bucket was not created, because {fault}."
             raise S3Error("BucketAlreadyExists", message, BucketName=command.name) from fault
         except Refused as refusal:
             if refusal.reason is not Reason.BUCKET_EXISTS:
@@ -136,8 +136,8 @@ async def _refuse_existing_folder(x: Exchange, command: CreateBucket) -> None:
 
     if isinstance(services.objects, GatewayObjects) and await services.objects.has_folder(command.name):
         message = (
-            "The cloud already has a folder with this name. The operator can make it a bucket with "
-            f"`bleepstore import --bucket {command.name} DIR`."
+            "The cloud already has a folder with this name. To make it a bucket, the operator can run "
+            f"`bleepstore import --bucket {command.name} DIR` with the server's configuration."
         )
         raise S3Error("BucketAlreadyExists", message, BucketName=command.name)
 
