@@ -87,11 +87,14 @@ def measure_served_bucket(bench: Bench, upstream: Server) -> None:
     for gateway in bench.servers:
         connect(gateway, upstream, SERVED)
         if isinstance(gateway, BleepStore):
-            gateway.settings["storage"]["aws"] |= {"prefix": BUCKET, "as_bucket": BUCKET, "read_only": True}
+            gateway.settings["storage"]["aws"] |= {"prefix": BUCKET, "as_bucket": BUCKET}
+        elif isinstance(gateway, Rclone):
+            gateway.lists_server_dates = True
     buckets.fill(upstream, SERVED, [f"{BUCKET}/file-{number:07}" for number in range(count)])
     for round_ in bench.rounds():
         for gateway in bench.servers:
             gateway.discard()
+            buckets.client(upstream).delete_object(Bucket=SERVED, Key=f"{BUCKET}/.bleepstore/store")
             bench.prepare_run()
             seconds = gateway.timed_start() + timed_listing(gateway)[0]
             bench.record(

@@ -249,6 +249,8 @@ class Rclone(Program):
     durability: str = "nothing (its default)"
     upstream: Server | None = None
     upstream_bucket: str = ""
+    lists_server_dates: bool = False
+    """By default, a listing sends a HEAD for each object, to read the date in its metadata."""
 
     def program(self) -> str:
         return str(PROGRAMS / "rclone")
@@ -269,6 +271,7 @@ class Rclone(Program):
         if self.upstream is None:
             return {}
         return {
+            "RCLONE_USE_SERVER_MODTIME": str(self.lists_server_dates),
             "RCLONE_CONFIG_UPSTREAM_TYPE": "s3",
             "RCLONE_CONFIG_UPSTREAM_PROVIDER": "Other",
             "RCLONE_CONFIG_UPSTREAM_ENDPOINT": self.upstream.url,

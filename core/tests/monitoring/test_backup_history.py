@@ -103,6 +103,7 @@ def protection(statuses, *, replicas=3, is_gateway=False):
     services = SimpleNamespace(
         storage=SimpleNamespace(capabilities=SimpleNamespace(shared=is_gateway)),
         metadata=Metadata(replicated=len(statuses) > 1),
+        objects=SimpleNamespace(_lists_cloud=False),
         accounts=SimpleNamespace(first=SimpleNamespace(id="root")),
         settings=SimpleNamespace(
             storage=SimpleNamespace(replicas=replicas, backend="aws" if is_gateway else "local")

@@ -15,6 +15,7 @@ import pytest
 from bleepstore import metadata
 from bleepstore.metadata import (
     ObjectProperties,
+    _adoption_commands,
     _file_commands,
     _inline_repair,
     _served_bucket,
@@ -58,6 +59,7 @@ patient = settings(suppress_health_check=[HealthCheck.too_slow])
 COMMANDS = [
     kind
     for module in (
+        _adoption_commands,
         _file_commands,
         _inline_repair,
         _served_bucket,

@@ -69,7 +69,7 @@ def test_copy_without_ledger_entry_is_recognized_by_its_metadata():
 
 def test_listing_keeps_the_order_of_one_millisecond_across_pages(monkeypatch):
     def entries(*listed):
-        date = "<LastModified>2026-01-01T00:00:00.001Z</LastModified>"
+        date = "<LastModified>2026-01-01T00:00:00.001Z</LastModified><Size>0</Size>"
         return "".join(
             f"<{tag}><Key>{name[0]}</Key><VersionId>{name}</VersionId>{date}</{tag}>" for tag, name in listed
         )

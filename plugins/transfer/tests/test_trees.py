@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from bleepstore.metadata import Reason, Refused
 from bleepstore.metadata.commands import CreateBucket, DeleteObject
+from bleepstore.upkeep.missing_buckets import find_bucket
 
 from tests.support.system_files import strew
 from tests.support.waiting import wait_for
@@ -286,6 +287,7 @@ def test_import_source_never_becomes_a_data_directory(files, make_place, tree, m
 
 def test_object_that_is_upstream_without_a_row_is_not_overwritten(cloud, upstream, tree):
     cloud.run("import", tree, "--bucket", "music")
+    cloud.do(lambda services: find_bucket(services, "photos", make=True))
     upstream.put("photos", "small.txt", b"of others")
     ran = cloud.run("import", tree)
     assert ran.code == 1
@@ -296,8 +298,6 @@ def test_object_that_is_upstream_without_a_row_is_not_overwritten(cloud, upstrea
 
 
 def test_empty_buckets_are_imported_and_exported(make_place, tmp_path):
-    from bleepstore.upkeep.missing_buckets import find_bucket
-
     first = make_place("first", backend="local")
     first.do(lambda services: find_bucket(services, "empty", make=True))
     assert first.run("export", tmp_path / "out").code == 0

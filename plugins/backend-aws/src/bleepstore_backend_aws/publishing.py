@@ -158,11 +158,17 @@ def confirm_missing(upstream: Upstream, name: str) -> None:
 
 def _error_of_read(upstream: Upstream, name: str) -> ClientError | None:
     """The error of a GetObject. It has a code, unlike that of a HeadObject."""
+    error = _error_of(upstream.client.get_object, **upstream.at(name), Range="bytes=0-0")
+    if error is not None and status(error) == 416:  # it is empty, and MinIO has not looked at the key yet
+        return _error_of(upstream.client.get_object, **upstream.at(name))
+    return error
+
+
+def _error_of(read: Callable[..., Any], **arguments: Any) -> ClientError | None:
     try:
-        upstream.client.get_object(**upstream.at(name), Range="bytes=0-0")["Body"].close()
+        read(**arguments)["Body"].close()
     except ClientError as error:
-        is_empty = status(error) == 416
-        return None if is_empty else error
+        return error
     return None
 
 

@@ -377,7 +377,7 @@ class Export:
                 self._report.count("exported")
             self._breaker.succeeded()
             if self._verify:
-                fault = await fault_of(row, self._target.read(bucket, row), self._report)
+                fault = await fault_of(self._services, row, self._target.read(bucket, row), self._report)
                 if fault:
                     self._report.add_finding("damaged", bucket.name, row.key, f"in the copy, {fault}")
         except ObjectFault as error:
@@ -403,5 +403,5 @@ class Export:
 
     async def _put(self, bucket: BucketRecord, row: ObjectRecord) -> None:
         stored = stored_pieces(self._services, bucket, row)
-        async with aclosing(verified(row, stored, self._report)) as pieces:
+        async with aclosing(verified(self._services, row, stored, self._report)) as pieces:
             await self._target.put(bucket, row, pieces)

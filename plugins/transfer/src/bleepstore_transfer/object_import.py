@@ -145,7 +145,7 @@ class Importer:
             return True
         # The imported file may have been replaced by an older file of the same size: compare the bytes.
         _, pieces = await self._source.open(item)
-        return await fault_of(row, pieces, self._report) is None
+        return await fault_of(self._services, row, pieces, self._report) is None
 
     async def _copy(self, bucket: BucketRecord, item: Item, replica: Replica | None = None) -> bool:
         try:

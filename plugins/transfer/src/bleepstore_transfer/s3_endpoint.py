@@ -71,7 +71,7 @@ def is_opaque(answer: Mapping[str, Any]) -> bool:
 
 
 def add_options(parser: ArgumentParser) -> None:
-    text = "URL of the service (default for s3://: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)"
+    text = "URL of the service (default for S3: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)"
     parser.add_argument("--endpoint", metavar="URL", help=text)
     text = "AWS profile to take credentials from (default: the credentials that boto3 finds)"
     parser.add_argument("--profile", metavar="NAME", help=text)

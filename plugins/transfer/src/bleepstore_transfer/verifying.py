@@ -11,6 +11,7 @@ from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.server_body import RunningDigests
 from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import Damaged, StorageFault
+from bleepstore.storage._cloud_bucket import cloud_of
 from bleepstore.upkeep.known_damage import recording_damage
 
 from bleepstore_transfer.run_report import Report
@@ -48,7 +49,7 @@ async def stored_pieces(
 
 
 async def verified(
-    record: ObjectRecord, pieces: AsyncGenerator[bytes, None], report: Report
+    services: Services, record: ObjectRecord, pieces: AsyncGenerator[bytes, None], report: Report
 ) -> AsyncGenerator[bytes, None]:
     """Yield all pieces, then raise VerificationFailed if they do not match ``record``."""
     checksum = record.properties.attributes.checksum
@@ -66,15 +67,19 @@ async def verified(
             damage = str(error) or "the data is damaged"
     if damage and digests.size != record.size:
         raise VerificationFailed(damage)
-    fault = digests.mismatch(record.size, verifiable_etag(record), checksum) or damage
+    # The backends of third parties need not compare their tokens with the bytes.
+    etag = comparable_etag(record) if cloud_of(services.storage) is None else verifiable_etag(record)
+    fault = digests.mismatch(record.size, etag, checksum) or damage
     if fault:
         raise VerificationFailed(fault)
 
 
-async def fault_of(record: ObjectRecord, pieces: AsyncGenerator[bytes, None], report: Report) -> str | None:
+async def fault_of(
+    services: Services, record: ObjectRecord, pieces: AsyncGenerator[bytes, None], report: Report
+) -> str | None:
     """How the bytes differ from ``record``, or ``None`` if they match. Raises the errors of ``pieces``."""
     try:
-        async for _ in verified(record, pieces, report):
+        async for _ in verified(services, record, pieces, report):
             pass
     except VerificationFailed as error:
         return str(error)
@@ -89,7 +94,7 @@ async def verify_stored(
     if record is None:
         return
     try:
-        fault = await fault_of(record, stored_pieces(services, bucket, record), report)
+        fault = await fault_of(services, record, stored_pieces(services, bucket, record), report)
     except StorageFault as error:
         report.add_finding("unreadable", bucket.name, key, str(error) or type(error).__name__)
     else:

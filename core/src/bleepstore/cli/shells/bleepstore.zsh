@@ -1082,7 +1082,7 @@ _shtab_bleepstore_events_test_defaults_added=0
 _shtab_bleepstore_export_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
-  "--endpoint[URL of the service (default for s3\:\/\/\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
+  "--endpoint[URL of the service (default for S3\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
   "--profile[AWS profile to take credentials from (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "*--bucket[only this bucket (repeatable)]:BUCKET[/PREFIX]:"
@@ -1147,7 +1147,7 @@ _shtab_bleepstore_import_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
   "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
   "--into[import all of SOURCE into this bucket]:BUCKET:"
-  "--endpoint[URL of the service (default for s3\:\/\/\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
+  "--endpoint[URL of the service (default for S3\: AWS_ENDPOINT_URL or the boto3 profile, otherwise AWS)]:URL:"
   "--profile[AWS profile to take credentials from (default\: the credentials that boto3 finds)]:NAME:"
   "--region[region of the S3 server]:NAME:"
   "--replica[import all versions and delete markers of an S3 server, as replicas\: the later write wins]"
