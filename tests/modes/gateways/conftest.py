@@ -1,3 +1,6 @@
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from itertools import count
 
@@ -37,3 +40,25 @@ def used(emulator, tmp_path):
         yield bucket
         for server in bucket.servers:
             server.kill()
+
+
+@pytest.fixture
+def churn(used):
+    """Another program keeps writing and deleting below ``busy/``, until the test calls the result."""
+    done = threading.Event()
+
+    def write():
+        while not done.wait(0.05):
+            used.put("busy/new")
+            used.put("busy/log", str(time.monotonic()).encode())
+            used.remove("busy/new")
+        used.put("busy/log", b"last")
+
+    def finish():
+        done.set()
+        writer.result()
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        yield finish
+        finish()

@@ -4,9 +4,6 @@ import gzip
 import random
 import subprocess
 import sys
-import threading
-import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -53,28 +50,6 @@ REWRITTEN_BY = {
     "gcp": ("private/x\n",),
     "azure": ("private\\x", "private./x", "private/x.", ".bleepstore./store", ".bleepstore\\store"),
 }
-
-
-@pytest.fixture
-def churn(used):
-    """Another program keeps writing and deleting below ``busy/``, until the test calls the result."""
-    done = threading.Event()
-
-    def write():
-        while not done.wait(0.05):
-            used.put("busy/new")
-            used.put("busy/log", str(time.monotonic()).encode())
-            used.remove("busy/new")
-        used.put("busy/log", b"last")
-
-    def finish():
-        done.set()
-        writer.result()
-
-    with ThreadPoolExecutor(1) as pool:
-        writer = pool.submit(write)
-        yield finish
-        finish()
 
 
 def sync(server, folder, *options):

@@ -68,6 +68,13 @@ def test_store_refuses_a_bucket_of_the_same_name_at_another_service(used, tagged
         assert tags_of(used.served(endpoint=proxy.endpoint).start()) == TAGS
 
 
+def test_store_without_rows_accepts_another_endpoint(used):
+    used.put("a")
+    used.served("--read-only").start().stop()
+    with faulty_http.faulty(used.endpoint) as proxy:
+        assert keys_of(used.served("--read-only", endpoint=proxy.endpoint).start()) == {"a"}
+
+
 def test_failed_first_start_does_not_tie_the_store(used):
     assert "no-such-bucket" in refusal(used.served("--files", "s3://no-such-bucket"))
     assert keys_of(used.served().start()) == set()

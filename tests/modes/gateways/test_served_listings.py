@@ -41,6 +41,12 @@ SMALL_PAGES = """
 from bleepstore.objects.gateway import cloud_listing
 cloud_listing.PAGE = 2
 """
+KMS_LISTINGS = """
+from bleepstore_backend_gcp import objects
+objects.FIELDS = objects.FIELDS.replace("md5Hash,", "")
+objects.encryption_of = lambda item: UpstreamEncryption(algorithm="aws:kms", kms_key="key")
+from bleepstore.storage import UpstreamEncryption
+"""
 
 
 @pytest.fixture
@@ -89,12 +95,13 @@ def test_pages_equal_those_of_a_local_store(used, expected):
 
 
 @pytest.mark.parametrize("emulator", [GOOGLE, AZURE, "aws(minio)", "aws(moto)"], indirect=True)
-def test_listing_is_complete_and_in_order_over_many_pages_of_the_cloud(used, expected):
+def test_listing_is_complete_and_in_order_over_many_pages_of_the_cloud(used, expected, churn):
     fill(used)
     server = used.served("--read-only", prelude=ONCE + SMALL_PAGES).start()
     for query in QUERIES:
         pages = pages_of(server, *query)
-        assert sum(pages, []) == sum(expected[query], []), query  # noqa: RUF017
+        settled = [entry for page in pages for entry in page if not entry[0].startswith("busy/")]
+        assert settled == [entry for page in expected[query] for entry in page], query
         assert all(pages[:-1]), query
 
 
@@ -162,6 +169,18 @@ def test_opaque_etag_and_date_of_a_fast_clock_are_shown_as_the_cloud_has_them(us
     head = s3.head_object(Bucket=BUCKET, Key="a")
     for shown in (listed, head):
         assert (shown["ETag"], shown["LastModified"]) == (direct["ETag"], direct["LastModified"])
+
+
+@pytest.mark.parametrize("emulator", [GOOGLE], indirect=True)
+def test_listing_and_head_agree_although_only_head_has_the_md5_of_a_kms_object(used):
+    s3 = used.served(prelude=ONCE + KMS_LISTINGS).start().s3
+    s3.put_object(Bucket=BUCKET, Key="rewritten", Body=b"theirs")
+    used.put("rewritten")
+    used.put("new")
+    listed = s3.list_objects_v2(Bucket=BUCKET)["Contents"]
+    assert [one["ETag"] for one in listed] == [
+        s3.head_object(Bucket=BUCKET, Key=key)["ETag"] for key in ("new", "rewritten")
+    ]
 
 
 def test_page_costs_one_request_and_a_failure_is_not_answered_from_rows(used, proxy):
