@@ -43,9 +43,18 @@ cloud_listing.PAGE = 2
 """
 KMS_LISTINGS = """
 from bleepstore_backend_gcp import objects
-objects.FIELDS = objects.FIELDS.replace("md5Hash,", "")
-objects.encryption_of = lambda item: UpstreamEncryption(algorithm="aws:kms", kms_key="key")
+from bleepstore_backend_gcp.backend import GcpBackend
 from bleepstore.storage import UpstreamEncryption
+
+def list_without_md5(*arguments, list_page=GcpBackend.list_page, **options):
+    page = list_page(*arguments, **options)
+    for _, found in page.objects:
+        if found is not None:
+            found.etag = None
+    return page
+
+GcpBackend.list_page = list_without_md5
+objects.encryption_of = lambda item: UpstreamEncryption(algorithm="aws:kms", kms_key="key")
 """
 
 
@@ -105,6 +114,21 @@ def test_listing_is_complete_and_in_order_over_many_pages_of_the_cloud(used, exp
         assert all(pages[:-1]), query
 
 
+@pytest.mark.parametrize("emulator", ["aws(minio)"], indirect=True)
+def test_listing_has_the_keys_that_minio_omits_after_a_start_in_a_folder(used):
+    siblings = [f"{folder}-{number:02}" for folder in ("a", "z/a") for number in range(30)]
+    later = ["a/1", "a/2", "a/3", "a0", "a0x", "m/1", "z/a/1", "z/a/2", "z/a/b/1", "z/a0/1", "z/b", "zz"]
+    keys = sorted(siblings + later)
+    for key in keys:
+        used.put(key)
+    server = used.served("--read-only", prelude=ONCE).start()
+    for size in (1, 7):
+        assert [entry[0] for page in pages_of(server, "", "", "", size) for entry in page] == keys
+    assert pages_of(server, "", "/", "a/", 1) == [
+        [entry] for entry in pages_of(server, "", "/", "", 1000)[0][31:]
+    ]
+
+
 @pytest.mark.parametrize("emulator", ["aws(seaweedfs)"], indirect=True)
 def test_listing_of_a_service_without_order_is_right_or_fails(used, expected):
     fill(used)
@@ -157,7 +181,8 @@ def test_opaque_etag_and_date_of_a_fast_clock_are_shown_as_the_cloud_has_them(us
     def answer_with_kms_and_a_fast_clock(request):
         status, headers, body = request.forward()
         headers = {name.lower(): value for name, value in dict(headers).items()}
-        headers["date"] = email.utils.formatdate(time.time() + 300, usegmt=True)
+        del headers["date"]
+        request.handler.date_time_string = lambda: email.utils.formatdate(time.time() + 300, usegmt=True)
         headers["x-amz-server-side-encryption"] = "aws:kms"
         request.answer(status, headers, body)
 

@@ -164,6 +164,10 @@ class CloudBucket(CloudBackend):
         """Whether a service that has not been tested may list ``a/b`` before ``a.csv``."""
         return False
 
+    def needs_plain_starts(self) -> bool:
+        """Whether the service can omit names if the start of a listing is in a folder below its prefix."""
+        return False
+
     def key_of(self, name: str) -> tuple[str, str] | None:
         """Bucket and key of a name, or ``None`` if it is not the name of any key."""
         if self.as_bucket is None:

@@ -4,7 +4,7 @@
 
 Azure compares UTF-16 code units. It lists the characters above U+FFFF, such as emoji, before those from
 U+F900, such as full-width letters. So the walk keeps *spans* of names that it has not read yet, and holds a
-name back until no span can have a lower one. With the other clouds, there is only one span.
+name back until no span can have a lower one. MinIO gets a span for each folder level of a start.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ LAST_HIGH = "\uffee"
 """The first and the last letter that UTF-16 sorts after :data:`FIRST_ASTRAL`. Azure refuses private ones."""
 FIRST_ASTRAL = "\U00010000"
 LAST_ASTRAL = "\U0010fffd"
+AFTER_SLASH = "0"
 
 Found = tuple[str, UpstreamObject | None]
 """A key and its object, or a common prefix and ``None``."""
@@ -35,6 +36,8 @@ class _Span(NamedTuple):
     end: str | None = None
     marker: str | None = None
     """The cloud's own position, if the span continues a page."""
+    prefix: str = ""
+    """A prefix that is longer than the listing's."""
 
 
 def common_prefix(key: str, prefix: str, delimiter: str) -> str | None:
@@ -50,7 +53,7 @@ class CloudWalk:
         self._prefix = prefix
         self._delimiter = delimiter
         self._after = after
-        self.calls = 0
+        self.truncated_replies = 0
         self._held: dict[str, UpstreamObject | None] = {}
         self._spans = self._first_spans()
 
@@ -60,13 +63,13 @@ class CloudWalk:
 
     async def read(self, size: int) -> list[Found]:
         """Ask the cloud for ``size`` names. Returns those that are next, maybe none. Raises StorageFault."""
-        self.calls += 1
-        if self.calls > MAX_CALLS:
+        if self.truncated_replies >= MAX_CALLS:
             raise Unavailable(f"{self._cloud.place}: {MAX_CALLS} list requests found no object to serve")
         span = self._spans.pop(0)
         start = span.start if span.marker else self._cloud.accepted_start(span.start)
+        prefix = span.prefix or self._prefix
         page = await self._cloud.read_page(
-            self._prefix, "" if span.marker else start, span.marker, size, by_folder=self._delimiter == "/"
+            prefix, "" if span.marker else start, span.marker, size, by_folder=self._delimiter == "/"
         )
         self._check_order(start, [key for key, _ in page.objects])
         # Some services repeat the folder that contains the start.
@@ -77,9 +80,11 @@ class CloudWalk:
         self._hold(page)
 
         last = max([start, *page.folders, *(key for key, _ in page.objects)], key=self._cloud.order)
-        if page.marker is not None and self._is_before(last, span.end):
-            self._spans += self._rest(last, span.end, page.marker)
-            self._spans.sort(key=lambda other: other.start)
+        if page.marker is not None:
+            self.truncated_replies += 1
+            if self._is_before(last, span.end):
+                self._spans += self._rest(_Span(last, span.end, page.marker, prefix), has_names=last != start)
+        self._spans.sort(key=lambda other: other.start)
         return self._release()
 
     def _check_order(self, start: str, names: Iterable[str]) -> None:
@@ -107,7 +112,8 @@ class CloudWalk:
         after = self._after
         if not after.startswith(self._prefix):
             return [_Span("")] if after < self._prefix else []
-        spans = [_Span(self._end_of_group(after) or after)]
+        start = self._end_of_group(after) or after
+        spans = self._by_folders(self._prefix, start) if self._cloud.needs_plain_starts() else [_Span(start)]
         if self._cloud.sorts_utf16:
             # These names follow `after` in S3, but the cloud has them before it.
             for at in range(len(self._prefix), len(after)):
@@ -115,12 +121,14 @@ class CloudWalk:
                     spans.append(_Span(after[:at] + FIRST_ASTRAL, after[:at] + FIRST_HIGH))
         return sorted(spans, key=lambda span: span.start)
 
-    def _rest(self, last: str, end: str | None, marker: str) -> list[_Span]:
-        """The spans from the last name of a page to ``end``."""
-        first = _Span(last, end, marker)
-        skip = self._end_of_group(last)
-        if skip is not None and self._is_before(last, skip):
-            first = _Span(skip, end)
+    def _rest(self, first: _Span, *, has_names: bool) -> list[_Span]:
+        """The spans that continue a page. ``first`` begins at its last name, and has the cloud's marker."""
+        end = first.end
+        skip = self._end_of_group(first.start)
+        if skip is not None and self._is_before(first.start, skip):
+            first = first._replace(start=skip, marker=None)
+        if has_names and self._cloud.needs_plain_starts():
+            return self._by_folders(first.prefix, first.start)
         if not self._cloud.sorts_utf16:
             return [first]
 
@@ -132,6 +140,19 @@ class CloudWalk:
                 spans.append(_Span(first.start[:at] + LAST_HIGH if is_passed else cut, end))
                 end = cut
         return [first._replace(end=end), *spans]
+
+    def _by_folders(self, prefix: str, start: str) -> list[_Span]:
+        """The names after ``start``, in spans whose own starts have no slash after their prefix."""
+        folders = [start[: at + 1] for at in range(len(prefix), len(start)) if start[at] == "/"]
+        spans = []
+        for parent, folder in pairwise((prefix, *folders)):
+            successor = folder[:-1] + AFTER_SLASH
+            # A listing omits its start, so a span of its own asks for that name.
+            spans.append(_Span(folder + LAST_ASTRAL, successor, prefix=successor))
+            spans.append(_Span(successor, prefix=parent))
+        if not (folders and self._delimiter == "/"):  # that delimiter has grouped the rest of the folder
+            spans.append(_Span(start, prefix=folders[-1] if folders else prefix))
+        return spans
 
     def _end_of_group(self, key: str) -> str | None:
         """Where to continue if the listing needs no other key of the group that ``key`` is in."""

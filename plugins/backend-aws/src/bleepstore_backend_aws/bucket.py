@@ -76,7 +76,11 @@ class AwsBucket(CloudBucket):
         return has_odd_slashes(self.prefix + key) and self.endpoint() != AWS
 
     def may_list_as_tree(self) -> bool:
-        return self.read_only and self.endpoint() != AWS
+        return self.read_only and self.endpoint() != AWS and not self.upstream.is_minio
+
+    def needs_plain_starts(self) -> bool:
+        # After the start `a/x`, MinIO counts names such as `a-1` towards its page although it omits them.
+        return self.upstream.is_minio
 
     async def confirm_encryption(self, requested: UpstreamEncryption | None) -> None:
         """Test an algorithm before its first write, because services other than AWS may ignore the headers.

@@ -6,6 +6,7 @@ import base64
 import contextlib
 import functools
 import hashlib
+import re
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -42,6 +43,7 @@ MIN_POOL = 32
 """Idle connections that a client keeps, even with fewer threads: an open download holds one between calls."""
 _NEW_OBJECTS = ("PutObject", "CreateMultipartUpload", "CopyObject")
 """The operations that set the headers of an object."""
+_MINIO_ID = re.compile(r"[0-9a-f]{64}")
 
 
 class Upstream:
@@ -73,6 +75,17 @@ class Upstream:
             self.client: Any = _client(self._session, section, section.timeout)
         except (BotoCoreError, ValueError) as error:
             raise BackendFailed(f"{section.PATH}: {error}") from error
+        self.is_minio = False
+        """Whether a reply has shown that the service is MinIO."""
+        self.client.meta.events.register("after-call.s3", self._recognize_service)
+
+    def _recognize_service(self, http_response: Any, **_: Any) -> None:
+        headers = http_response.headers
+        # A proxy replaces the name of the server, but not its host id.
+        if headers.get("server", "").startswith("MinIO") or _MINIO_ID.fullmatch(
+            headers.get("x-amz-id-2", "")
+        ):
+            self.is_minio = True
 
     @functools.cached_property
     def slow_client(self) -> Any:

@@ -51,7 +51,7 @@ async def list_cloud(
     size = min(limit + LOOKAHEAD, PAGE)
     # A large page that lacks a few names is not worth a second request.
     enough_calls = 1 if size == PAGE else CALLS_TO_FILL
-    while not walk.is_done and len(found) <= limit and not (found and walk.calls >= enough_calls):
+    while not walk.is_done and len(found) <= limit and not (found and walk.truncated_replies >= enough_calls):
         found += await walk.read(size)
         size = PAGE
 
