@@ -173,7 +173,7 @@ def test_only_the_rule_reads_the_variables_and_the_endpoint_option():
     sources = [*root.glob("core/src/bleepstore/cli/*.py"), *root.glob("plugins/*/src/**/*.py")]
     reading = re.compile(r"""environ(\.get\(|\[)"AWS_(ENDPOINT_URL|ACCESS_KEY_ID)|options\.endpoint\b""")
     readers = {path.stem for path in sources if reading.search(path.read_text())}
-    of_other_servers = {"s3_endpoint", "other_server", "conformance_command"}
+    of_other_servers = {"cloud_source", "s3_endpoint", "other_server", "conformance_command"}
     of_test_tools = {"target", "botocore_credentials"}
     assert readers - of_other_servers - of_test_tools == {"chosen_server", "shell_keys", "health"}
 

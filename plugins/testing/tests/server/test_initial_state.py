@@ -259,7 +259,7 @@ WITHOUT_RESET = {
     "it is a metric or limits log lines": "FilterCounts ReplyBatches RequestCounters _Logged",
     "it is constant while the process runs": "ServerStart",
     "only clusters have it": "RepairSchedule",
-    "servers for tests do not have it": "ClockGuard FolderAdvice _Gateway",
+    "servers for tests do not have it": "ClockGuard FolderAdvice _Gateway _ServedBucket",
 }
 """The classes in ``Services.shared`` that need no method ``reset_for_tests``, by the reason."""
 
