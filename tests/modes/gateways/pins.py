@@ -16,6 +16,11 @@ _ROOM = "a key of 1,024 bytes has no room behind the prefix and the bucket in a 
 _OF_1024_ASCII = {f"{_KEY}['xxxxx*": _ROOM}
 _OF_1024_BYTES = {**_OF_1024_ASCII, f"{_KEY}['\\\\xe9*": _ROOM}
 
+_ANY_SCOPE = {
+    "errors::test_headers_that_cannot_be_honoured_are_refused_and_nothing_stored[kms]": (
+        "Azurite accepts an encryption scope that does not exist"
+    )
+}
 _NAMES = "MinIO refuses names with an empty segment"
 _MINIO = {
     f"{_KEY}['/leading']": _NAMES,
@@ -111,7 +116,7 @@ PINS: Mapping[str, Mapping[str, str]] = {
     "aws(bleepstore)": {**_OF_1024_BYTES, **_CLOUD},
     "gcp(fake-gcs)": {**_OF_1024_BYTES, **_NO_VERSIONS},
     "gcp(strict)": {**_OF_1024_BYTES, **_NO_VERSIONS},
-    "azure(azurite)": {**_OF_1024_ASCII, **_CLOUD},
+    "azure(azurite)": {**_OF_1024_ASCII, **_CLOUD, **_ANY_SCOPE},
 }
 
 _ONE_BUCKET = {name: reason for name, reason in AS_BUCKET.items() if reason in (_ONLY, _STAYS)}
