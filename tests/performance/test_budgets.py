@@ -13,8 +13,9 @@ import pytest
 
 pytestmark = pytest.mark.system  # needs an otherwise idle machine
 
-IDLE_LIMIT = 50 if sys.version_info < (3, 14) else 56
-"""MB (10^6 bytes). 50 MB holds on Python 3.11 to 3.13: see docs/benchmarks/README.md#idle-memory."""
+IDLE_LIMIT = 50 if sys.version_info < (3, 14) else 57
+"""MB (10^6 bytes). 50 MB holds on Python 3.11 to 3.13: see docs/benchmarks/README.md#idle-memory.
+The resident pages of the libraries' files differ by up to 1 MB between installations of the same code."""
 
 
 @pytest.fixture(scope="module")

@@ -69,6 +69,7 @@ def exchange(
         accounts=ACCOUNTS,
         settings=Settings(),
         metadata=SimpleNamespace(iam_seq=None),
+        storage=None,
         users=None,
         dialect=None,
     )
