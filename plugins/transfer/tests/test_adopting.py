@@ -3,6 +3,7 @@
 import hashlib
 import re
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 from bleepstore.storage import Unavailable
@@ -206,15 +207,35 @@ def test_local_disk_cannot_be_adopted_or_claimed(make_place):
     assert "only for gateways" in line
 
 
-@pytest.mark.parametrize("bucket", ["photos", "music", "Not_a_bucket"])
-def test_export_says_that_it_omits_objects_that_are_not_imported(cloud, upstream, tmp_path, bucket):
+@pytest.mark.parametrize(
+    ("bucket", "key", "finding"),
+    [
+        ("photos", "later", "unknown photos/later: "),
+        ("photos", "dog", "unknown photos/dog: "),
+        ("music", "later", "unknown music/later: "),
+        ("Not_a_bucket", "later", "unusable Not_a_bucket: "),
+    ],
+)
+def test_export_names_what_another_program_has_written(cloud, upstream, tmp_path, bucket, key, finding):
+    upstream.put("photos", "cat", b"imported")
+    upstream.put("photos", "dog", b"imported")
+    cloud.run("import")
+    assert cloud.run("export", tmp_path / "out").code == 0
+
+    upstream.put(bucket, key, b"not imported")
+    ran = cloud.run("export", tmp_path / "out")
+
+    assert ran.code == 1
+    assert ran.lines[0].startswith(finding)
+    assert cloud.run("export", tmp_path / "out", "--bucket", "photos/cat").code == 0
+
+
+def test_export_fails_if_the_cloud_cannot_be_searched(cloud, upstream, tmp_path, monkeypatch):
     upstream.put("photos", "cat", b"imported")
     cloud.run("import")
-    assert cloud.run("export", tmp_path / "out").err == ""
+    monkeypatch.setattr(NativeMemoryBackend, "objects", Mock(side_effect=Unavailable("down")))
 
-    upstream.put(bucket, "later", b"not imported")
     ran = cloud.run("export", tmp_path / "out")
-    assert ran.code == 0
-    assert "not imported" in ran.err
-    assert f"{bucket}/" in ran.err
-    assert cloud.run("export", tmp_path / "out", "--bucket", "photos/cat").err == ""
+
+    assert ran.code == 1
+    assert ran.lines[0].startswith("unreadable *: ")

@@ -58,6 +58,6 @@ async def test_unreadable_object_does_not_replace_its_earlier_file(tmp_path, mon
     (tmp_path / "photo").write_bytes(b"earlier")
     async with exporting(tmp_path) as target:
         with pytest.raises(ObjectFault, match="damaged"):
-            await target.put(Mock(), Mock(size=size), pieces())
+            await target.put(Mock(row=Mock(size=size), read=pieces))
     assert files_in(tmp_path) == {"photo"}
     assert (tmp_path / "photo").read_bytes() == b"earlier"

@@ -10,5 +10,5 @@ def test_export_syncs_all_files_after_the_last_line_of_its_index(tmp_path, monke
     synced = []
     monkeypatch.setattr(os, "sync", lambda: synced.append(path.read_bytes()))
     with IndexWriter(path) as index:
-        index.add("photo", "line")
-    assert synced == [b"line\n"]
+        index.add('{"path":"photo"}')
+    assert synced == [b'{"path":"photo"}\n']

@@ -1,20 +1,16 @@
 """When import and export take an object for one that they have copied, and when they may replace it."""
 
 from dataclasses import replace
-from datetime import UTC, datetime
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import KnownVersion
-from bleepstore_transfer.endpoint_target import EndpointTarget
-from bleepstore_transfer.export_targets import State
 from bleepstore_transfer.import_sources import Item
 from bleepstore_transfer.object_import import is_same
 from bleepstore_transfer.plugin_sources.version_plan import CHANGED, decide
 from bleepstore_transfer.replica_plan import DELETED, HERE, NEW, NO_HISTORY
-from bleepstore_transfer.s3_endpoint import BucketPrefix, Failed
 
 pytestmark = pytest.mark.anyio
 ETAG = "a" * 32
@@ -112,41 +108,3 @@ async def test_store_without_version_ids_compares_the_latest_object():
         Mock(metadata=metadata), Mock(documents={}), items, overwrite=False, keeps_null=True
     )
     assert [decision.kind for decision in decided] == [CHANGED]
-
-
-async def state_at_server(reply, row=ROW):
-    endpoint = Mock(call=AsyncMock(side_effect=[reply]))
-    return await EndpointTarget(endpoint, BucketPrefix("bucket", "")).state(None, row)
-
-
-@pytest.mark.parametrize(
-    ("size", "etag", "second", "encryption", "expected"),
-    [
-        (10, ETAG, 1, "AES256", State.SAME),
-        (11, ETAG, 9, "AES256", State.OTHER),
-        (10, OTHER, 9, "AES256", State.OTHER),
-        (10, OTHER, 9, "aws:kms", State.SAME),
-        (10, f"{OTHER}-2", 5, "AES256", State.SAME),
-        (10, f"{OTHER}-2", 4, "AES256", State.OTHER),
-    ],
-)
-async def test_export_to_a_server_compares_size_and_digest_or_time(size, etag, second, encryption, expected):
-    reply = {
-        "ContentLength": size,
-        "ETag": f'"{etag}"',
-        "LastModified": datetime.fromtimestamp(second, UTC),
-        "ServerSideEncryption": encryption,
-    }
-    assert await state_at_server(reply) is expected
-
-
-async def test_export_of_a_multipart_object_compares_the_time():
-    row = SimpleNamespace(**vars(ROW) | {"etag": f"{ETAG}-2"})
-    reply = {"ContentLength": 10, "ETag": OTHER, "LastModified": datetime.fromtimestamp(9, UTC)}
-    assert await state_at_server(reply, row) is State.SAME
-
-
-async def test_export_does_not_take_an_unreadable_object_for_a_missing_one():
-    assert await state_at_server(Failed("not found", code="404")) is State.ABSENT
-    with pytest.raises(Failed):
-        await state_at_server(Failed("denied", code="403"))

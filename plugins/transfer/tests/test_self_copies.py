@@ -131,7 +131,7 @@ def test_export_into_the_folders_of_the_gateway_is_refused(gateway, prefix):
 
 
 def test_export_to_an_unused_folder_of_the_backing_bucket_works(gateway):
-    gateway.run("export", f"{gateway.url}/Copy/")
+    gateway.run("export", f"{gateway.url}/Copy/", "--bucket", "music")
     assert "Copy/song" in gateway.cloud_keys()
 
 

@@ -106,6 +106,6 @@ def test_import_and_rescan_count_and_name_each_skipped_object(used):
             assert name in output
 
 
-def test_export_warns_of_an_object_whose_name_cannot_be_imported(used, first, tmp_path):
+def test_export_names_an_object_whose_name_cannot_be_imported(used, first, tmp_path):
     used.put("photos/a/./b")
-    assert "photos/a/./b" in first.run("export", then=[tmp_path / "out"])
+    assert "photos/a/./b" in first.run("export", then=[tmp_path / "out"], status=1)

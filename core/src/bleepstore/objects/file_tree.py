@@ -109,7 +109,7 @@ def write_whole(path: Path, row: ObjectRecord, data: bytes) -> None:
     """Create a small file. It blocks. Raises OSError."""
     with path.open("xb", buffering=0) as file:
         _write_all(file, data)
-    _set_time(path, row)
+    set_time(path, row)
 
 
 async def write_pieces(
@@ -124,10 +124,11 @@ async def write_pieces(
             await asyncio.to_thread(sync_file, file.fileno())
     finally:
         await asyncio.to_thread(file.close)
-    _set_time(path, row)
+    set_time(path, row)
 
 
-def _set_time(path: Path, row: ObjectRecord) -> None:
+def set_time(path: Path, row: ObjectRecord) -> None:
+    """Give a file the modification time of its object. Raises OSError."""
     os.utime(path, ns=(row.modified * 1_000_000, row.modified * 1_000_000))
 
 

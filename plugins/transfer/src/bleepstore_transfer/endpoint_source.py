@@ -9,10 +9,9 @@ from typing import Any
 
 from bleepstore.errors import S3Error
 from bleepstore.http.object_headers import META, stored_encoding, user_metadata
-from bleepstore.metadata import Checksum, Lock
+from bleepstore.metadata import Lock
 from bleepstore.metadata.default_retention import MODES
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
-from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.tags import object_tags
 from bleepstore.terminal import CommandFailed
@@ -21,7 +20,15 @@ from bleepstore.xml.shapes import Tag
 
 from bleepstore_transfer.import_sources import PIECE, Item, Opened, Source, attributes_of
 from bleepstore_transfer.run_report import ObjectFault, Report
-from bleepstore_transfer.s3_endpoint import AT_ONCE, HEADER_FIELDS, BucketPrefix, Endpoint, Failed, is_opaque
+from bleepstore_transfer.s3_endpoint import (
+    AT_ONCE,
+    HEADER_FIELDS,
+    BucketPrefix,
+    Endpoint,
+    Failed,
+    is_opaque,
+    whole_checksum,
+)
 from bleepstore_transfer.store_markers import PRIVATE_FOLDER, gateway_at
 
 RETRIES = 3
@@ -142,7 +149,7 @@ class EndpointSource(Source):
         try:
             metadata = user_metadata({META + name.lower(): value for name, value in given.items()})
             attributes = attributes_of(
-                headers, metadata, answer.get("StorageClass"), checksum=_checksum(answer)
+                headers, metadata, answer.get("StorageClass"), checksum=whole_checksum(answer)
             )
         except (S3Error, ValueError) as error:
             reason = error.message if isinstance(error, S3Error) else error
@@ -197,14 +204,3 @@ def _lock(answer: dict[str, Any]) -> Lock | None:
     if mode in MODES and until is not None:
         return Lock(mode=mode, until=round(until.timestamp() * 1000), hold=hold)
     return Lock(hold=True) if hold else None
-
-
-def _checksum(answer: dict[str, Any]) -> Checksum | None:
-    """The checksum of all bytes, if the reply has one. A checksum of the parts cannot be compared here."""
-    if answer.get("ChecksumType", FULL_OBJECT) != FULL_OBJECT:
-        return None
-    for name in HEADERS.values():
-        value = answer.get(f"Checksum{name}")
-        if value and "-" not in value:
-            return Checksum(algorithm=name, value=value)
-    return None

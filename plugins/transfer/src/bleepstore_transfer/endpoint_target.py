@@ -8,12 +8,14 @@ import contextlib
 import hashlib
 from collections.abc import AsyncGenerator, Callable, Mapping
 from contextvars import ContextVar
+from datetime import UTC, datetime
 from typing import Any
 
 from bleepstore.http.object_headers import META, metadata_headers
-from bleepstore.metadata import BucketRecord, ObjectRecord
+from bleepstore.metadata import BucketRecord, Lock, ObjectRecord
+from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT, checksummer
-from bleepstore.objects.server_body import MD5
+from bleepstore.s3.tags import tag_pairs
 from bleepstore.storage._key_aliases import (
     FOLDER_SUFFIX,
     ODD_SLASHES,
@@ -24,16 +26,24 @@ from bleepstore.storage._key_aliases import (
 )
 from bleepstore.terminal import CommandFailed
 
-from bleepstore_transfer.export_targets import State, Target
+from bleepstore_transfer.export_targets import Comparison, Original, State, Target
 from bleepstore_transfer.import_sources import PIECE
+from bleepstore_transfer.remote_copies import (
+    Head,
+    lacks_hold,
+    lacks_retention,
+    other_properties,
+    parts_of,
+    state_of_bytes,
+)
 from bleepstore_transfer.run_report import Report
-from bleepstore_transfer.s3_endpoint import AT_ONCE, HEADER_FIELDS, BucketPrefix, Endpoint, Failed, is_opaque
-from bleepstore_transfer.verifying import comparable_etag
+from bleepstore_transfer.s3_endpoint import AT_ONCE, HEADER_FIELDS, BucketPrefix, Endpoint, Failed
 
 PART = 8 * 1024 * 1024
 """Bytes of a part. Parts are larger if an object would have more than 10,000 of them."""
 PARTS = 10_000
 ABSENT = ("404", "NoSuchKey", "NotFound")
+DENIED = ("403", "AccessDenied")
 REFUSALS = (
     *("InvalidStorageClass", "InvalidArgument", "InvalidRequest", "NotImplemented", "BadDigest"),
     *("400", "501"),
@@ -52,41 +62,75 @@ class EndpointTarget(Target):
     def __init__(self, endpoint: Endpoint, place: BucketPrefix) -> None:
         self._endpoint = endpoint
         self._place = place
+        self._report = Report.silent()
+        self._has_warned_of_tags = False
         self._dry_run = False
         self._large = asyncio.Lock()
         self._refused: set[str] = set()
         """Storage classes and checksums that the server does not support."""
+        self._has_object_lock = False
+        """Whether the current bucket at the server has object lock, or may have it."""
+        self._heads: dict[str, Head] = {}
+        """The replies to HeadObject for the objects that are being exported, by key."""
         for name in ("PutObject", "CreateMultipartUpload"):
             endpoint.client.meta.events.register(f"before-call.s3.{name}", _say_expires)
 
     async def start(self, report: Report, *, dry_run: bool) -> None:
+        self._report = report
         self._dry_run = dry_run
 
     async def stop(self) -> None:
-        """Nothing to flush."""
+        """Name the storage classes that the copies lack. There is nothing to flush."""
+        for name in sorted(self._refused - ALGORITHMS.keys()):
+            self._report.warn(f"the destination refuses the storage class {name}, and uses its default")
 
     async def bucket(self, bucket: BucketRecord) -> None:
         name = self._place.bucket or bucket.name
-        client = self._endpoint.client
+        needs_lock = OBJECT_LOCK in bucket.documents
         try:
-            await self._endpoint.call(client.head_bucket, Bucket=name)
-        except Failed as error:
-            if error.code not in ("404", "NoSuchBucket"):
-                raise CommandFailed(f"s3://{name}: {error}") from error
-        else:
-            return
-        if self._dry_run:
-            return
-        location = {}
-        if self._endpoint.region != "us-east-1":
-            location["CreateBucketConfiguration"] = {"LocationConstraint": self._endpoint.region}
-        try:
-            await self._endpoint.call(client.create_bucket, Bucket=name, **location)
+            if not await self._has_bucket(name) and not self._dry_run:
+                await self._create_bucket(name, needs_lock=needs_lock)
         except Failed as error:
             raise CommandFailed(f"s3://{name}: {error}") from error
+        self._has_object_lock = needs_lock and await self._may_have_object_lock(name)
 
-    def _at(self, bucket: BucketRecord, row: ObjectRecord) -> dict[str, str]:
-        return {"Bucket": self._place.bucket or bucket.name, "Key": self._place.prefix + row.key}
+    async def _has_bucket(self, name: str) -> bool:
+        try:
+            await self._endpoint.call(self._endpoint.client.head_bucket, Bucket=name)
+        except Failed as error:
+            if error.code not in ("404", "NoSuchBucket"):
+                raise
+            return False
+        return True
+
+    async def _create_bucket(self, name: str, *, needs_lock: bool) -> None:
+        create = self._endpoint.client.create_bucket
+        arguments: dict[str, Any] = {"Bucket": name}
+        if self._endpoint.region != "us-east-1":
+            arguments["CreateBucketConfiguration"] = {"LocationConstraint": self._endpoint.region}
+        if needs_lock:
+            try:
+                await self._endpoint.call(create, **arguments, ObjectLockEnabledForBucket=True)
+            except Failed as error:
+                if error.code not in (*REFUSALS, *DENIED):
+                    raise
+                # The objects are still worth copying. Each lock that they lose is reported.
+            else:
+                return
+        await self._endpoint.call(create, **arguments)
+
+    async def _may_have_object_lock(self, name: str) -> bool:
+        try:
+            read = self._endpoint.client.get_object_lock_configuration
+            answer = await self._endpoint.call(read, Bucket=name)
+        except Failed as error:
+            # A user may be allowed to lock objects, but not to read this setting.
+            return error.code in DENIED or not error.answered
+        return bool(answer.get("ObjectLockConfiguration", {}).get("ObjectLockEnabled") == "Enabled")
+
+    def _at(self, original: Original) -> dict[str, str]:
+        bucket = self._place.bucket or original.bucket.name
+        return {"Bucket": bucket, "Key": self._place.prefix + original.row.key}
 
     async def _check_key(self, at: dict[str, str]) -> None:
         """Check that the server does not take this key for that of another object. Raises Failed.
@@ -110,43 +154,124 @@ class EndpointTarget(Target):
                 return
         raise Failed(f"it could replace another object, because {reason}: use another key", "InvalidArgument")
 
-    async def state(self, bucket: BucketRecord, row: ObjectRecord) -> State:
-        """Compare size and ETag. If an ETag is not an MD5, the target's object must not be older instead."""
-        await self._check_key(self._at(bucket, row))
+    async def compare(self, original: Original) -> Comparison:
+        row = original.row
+        at = self._at(original)
+        await self._check_key(at)
         try:
-            head = await self._endpoint.call(self._endpoint.client.head_object, **self._at(bucket, row))
+            head = await self._head(at)
         except Failed as error:
             lacks_bucket = self._dry_run and error.code == "NoSuchBucket"  # a dry run does not create it
             if error.code in ABSENT or lacks_bucket:
-                return State.ABSENT
+                return Comparison(State.ABSENT)
             raise
 
-        etag = head.get("ETag", "").strip('"')
-        if head["ContentLength"] != row.size:
-            return State.OTHER
-        if etag == row.etag:
-            return State.SAME
+        self._heads[row.key] = head
+        async with self._turn(row):
+            state = await state_of_bytes(original, head, _part_size(row))
+        if state is State.OTHER:
+            return Comparison(state)
+        return Comparison(state, tuple(await self._other_properties(original, head)))
 
-        are_both_md5 = MD5.fullmatch(etag) and MD5.fullmatch(comparable_etag(row)) and not is_opaque(head)
-        # Last-Modified has only whole seconds.
-        is_older = head["LastModified"].timestamp() * 1000 + 999 < row.modified
-        return State.OTHER if are_both_md5 or is_older else State.SAME
+    def release(self, key: str) -> None:
+        self._heads.pop(key, None)
 
-    async def put(self, bucket: BucketRecord, row: ObjectRecord, pieces: AsyncGenerator[bytes, None]) -> None:
-        """Upload an object. The server compares the bytes with their digests. Raises Failed."""
-        at = self._at(bucket, row)
-        part = max(PART, -(-row.size // PARTS))
-        _EXPIRES.set(row.properties.attributes.headers.get("expires"))
-        if part > PART:  # one such object at a time, because a whole part is in memory
-            async with self._large:
-                await self._put_parts(at, row, part, pieces)
-        elif row.size <= part:
-            body = b"".join([piece async for piece in pieces])
-            put = self._endpoint.client.put_object
-            given = {**at, **_described(row)}
-            await self._offer(put, self._offers(row), **given, Body=body, ContentMD5=_md5(body))
+    def _turn(self, row: ObjectRecord) -> contextlib.AbstractAsyncContextManager[None]:
+        """Admit one object with very large parts at a time, because a whole part is in memory."""
+        return self._large if _part_size(row) > PART else contextlib.nullcontext()
+
+    async def _head(self, at: dict[str, str]) -> Head:
+        head_object: Callable[..., Head] = self._endpoint.client.head_object
+        try:
+            return await self._endpoint.call(head_object, **at, ChecksumMode="ENABLED")
+        except Failed as error:
+            # With SSE-KMS, the checksum needs the permission to decrypt.
+            if error.code not in (*REFUSALS, *DENIED):
+                raise
+        return await self._endpoint.call(head_object, **at)
+
+    async def _other_properties(self, original: Original, head: Head) -> list[str]:
+        properties = original.row.properties
+        names = other_properties(properties.attributes, head)
+        if properties.tags is None and not head.get("TagCount"):
+            return names
+        try:
+            answer = await self._endpoint.call(self._endpoint.client.get_object_tagging, **self._at(original))
+        except Failed as error:
+            if not error.answered:
+                raise
+            if error.code not in DENIED:
+                return [*names, "tags"]  # the server has none
+            # A new copy would not help, so this must not count as a difference.
+            if not self._has_warned_of_tags:
+                self._has_warned_of_tags = True
+                self._report.warn("tags at the destination are not compared: allow s3:GetObjectTagging")
+            return names
+        tags = {tag["Key"]: tag["Value"] for tag in answer.get("TagSet", ())}
+        return names if tags == dict(tag_pairs(properties.tags)) else [*names, "tags"]
+
+    async def complete(self, original: Original, *, is_new: bool) -> list[str]:
+        """Check that the server has kept what it was sent, and add a missing lock. Raises Failed."""
+        lacking = []
+        if is_new:
+            head = await self._head(self._at(original))
+            if names := await self._other_properties(original, head):
+                lacking.append(f"what the destination has changed or dropped: {', '.join(names)}")
         else:
-            await self._put_parts(at, row, part, pieces)
+            head = self._heads[original.row.key]
+        if original.lock is not None:
+            lacking += await self._add_lock(self._at(original), original.lock, head)
+        return lacking
+
+    async def _add_lock(self, at: dict[str, str], lock: Lock, head: Head) -> list[str]:
+        """Returns the parts of the lock that the copy still lacks. No lock is ever shortened or removed."""
+        client = self._endpoint.client
+        requests = {}
+        if lacks_retention(lock, head):
+            retention = {"Mode": lock.mode, "RetainUntilDate": _end_of(lock)}
+            requests["its retention"] = client.put_object_retention, {"Retention": retention}
+        if lacks_hold(lock, head):
+            requests["its legal hold"] = client.put_object_legal_hold, {"LegalHold": {"Status": "ON"}}
+        if requests and not self._has_object_lock:
+            return [f"{' and '.join(requests)}, because the destination bucket has no object lock"]
+        if self._dry_run:
+            return []
+
+        # Lock the version that was compared, even if another program has replaced it since.
+        version = {"VersionId": head["VersionId"]} if "VersionId" in head else {}
+        lacking = []
+        for name, (operation, arguments) in requests.items():
+            try:
+                await self._endpoint.call(operation, **at, **version, **arguments)
+            except Failed as error:
+                if not error.answered:
+                    raise
+                lacking.append(f"{name}: {error}")
+        return lacking
+
+    async def put(self, original: Original) -> None:
+        """Upload an object. The server compares the bytes with their digests. Raises Failed."""
+        # A lock in the request takes the place of the bucket's default retention. A later one could not.
+        lock = original.lock if self._has_object_lock else None
+        try:
+            await self._upload(original, lock)
+        except Failed as error:
+            if lock is None or error.code not in (*REFUSALS, *DENIED):
+                raise
+            await self._upload(original, None)  # `complete` reports the lock
+
+    async def _upload(self, original: Original, lock: Lock | None) -> None:
+        row = original.row
+        at = self._at(original)
+        described = _described(row) | _lock_arguments(lock)
+        _EXPIRES.set(row.properties.attributes.headers.get("expires"))
+        async with self._turn(row), contextlib.aclosing(parts_of(original.read(), _part_size(row))) as bodies:
+            if row.size > PART:
+                await self._put_parts(at, row, described, bodies)
+                return
+            body = b"".join([part async for part in bodies])
+            put = self._endpoint.client.put_object
+            await self._offer(put, self._offers(row), **at, **described, Body=body, ContentMD5=_md5(body))
 
     def _offers(self, row: ObjectRecord, *, parts: bool = False) -> Offers:
         """Arguments for storage class and checksum. ``parts`` is set for a multipart upload."""
@@ -189,7 +314,11 @@ class EndpointTarget(Target):
                 return answer
 
     async def _put_parts(
-        self, at: dict[str, str], row: ObjectRecord, size: int, pieces: AsyncGenerator[bytes, None]
+        self,
+        at: dict[str, str],
+        row: ObjectRecord,
+        described: dict[str, Any],
+        bodies: AsyncGenerator[bytes, None],
     ) -> None:
         client = self._endpoint.client
         call = self._endpoint.call
@@ -198,7 +327,7 @@ class EndpointTarget(Target):
         name = checksum.algorithm if checksum is not None else ""
 
         async def begin() -> dict[str, str]:
-            begun = await self._offer(client.create_multipart_upload, offers, **at, **_described(row))
+            begun = await self._offer(client.create_multipart_upload, offers, **at, **described)
             return {**at, "UploadId": begun["UploadId"]}
 
         upload = await begin()
@@ -227,17 +356,8 @@ class EndpointTarget(Target):
             parts.append({"PartNumber": number, "ETag": answer["ETag"], **known})
 
         try:
-            waiting = []
-            held = 0
-            async for piece in pieces:
-                waiting.append(piece)
-                held += len(piece)
-                if held >= size:  # parts may have different sizes
-                    await send(b"".join(waiting))
-                    waiting = []
-                    held = 0
-            if waiting:
-                await send(b"".join(waiting))
+            async for body in bodies:
+                await send(body)
             whole: Offers = {}
             if summed is not None:
                 whole = {name: {f"Checksum{name}": summed.value, "ChecksumType": FULL_OBJECT}}
@@ -248,8 +368,8 @@ class EndpointTarget(Target):
                 await call(client.abort_multipart_upload, **upload)
             raise
 
-    async def read(self, bucket: BucketRecord, row: ObjectRecord) -> AsyncGenerator[bytes, None]:
-        answer = await self._endpoint.call(self._endpoint.client.get_object, **self._at(bucket, row))
+    async def read(self, original: Original) -> AsyncGenerator[bytes, None]:
+        answer = await self._endpoint.call(self._endpoint.client.get_object, **self._at(original))
         with contextlib.closing(answer["Body"]) as body:
             while piece := await self._endpoint.call(body.read, amt=PIECE):
                 yield piece
@@ -258,6 +378,25 @@ class EndpointTarget(Target):
 def _say_expires(params: dict[str, Any], **_: Any) -> None:
     if expires := _EXPIRES.get():
         params["headers"]["Expires"] = expires
+
+
+def _part_size(row: ObjectRecord) -> int:
+    return max(PART, -(-row.size // PARTS))
+
+
+def _end_of(lock: Lock) -> datetime:
+    """The end of a retention. It is rounded up, because boto3 sends only whole seconds."""
+    assert lock.until is not None
+    return datetime.fromtimestamp(-(-lock.until // 1000), UTC)
+
+
+def _lock_arguments(lock: Lock | None) -> dict[str, Any]:
+    arguments: dict[str, Any] = {}
+    if lock is not None and lock.mode is not None:
+        arguments |= {"ObjectLockMode": lock.mode, "ObjectLockRetainUntilDate": _end_of(lock)}
+    if lock is not None and lock.hold:
+        arguments["ObjectLockLegalHoldStatus"] = "ON"
+    return arguments
 
 
 def _md5(body: bytes) -> str:

@@ -14,6 +14,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from bleepstore.metadata import Checksum
+from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.storage._s3_listings import drop_malformed_fields
 from bleepstore.terminal import CommandFailed
 from bleepstore.user_input.bucket_addresses import SCHEME as SCHEME
@@ -68,6 +70,17 @@ def is_opaque(answer: Mapping[str, Any]) -> bool:
     """
     encrypted = answer.get("ServerSideEncryption", "AES256") != "AES256"
     return encrypted or bool(answer.get("SSECustomerAlgorithm"))
+
+
+def whole_checksum(answer: Mapping[str, Any]) -> Checksum | None:
+    """The checksum of all bytes, if the reply has one. A checksum of the parts cannot be compared here."""
+    if answer.get("ChecksumType", FULL_OBJECT) != FULL_OBJECT:
+        return None
+    for name in HEADERS.values():
+        value = answer.get(f"Checksum{name}")
+        if value and "-" not in value:
+            return Checksum(algorithm=name, value=value)
+    return None
 
 
 def add_options(parser: ArgumentParser) -> None:

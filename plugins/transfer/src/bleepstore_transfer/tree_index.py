@@ -1,7 +1,7 @@
 """The index of an exported directory, with the metadata that files cannot have.
 
-Each line is a JSON object for one object: key, ETag, headers, user metadata, tags and others. If a path has
-several lines, the last one is valid. Incomplete lines are ignored.
+Each line is a JSON object for one object: key, ETag, headers, user metadata, tags, lock and others. If a path
+has several lines, the last one is valid. Incomplete lines are ignored.
 """
 
 from __future__ import annotations
@@ -16,7 +16,8 @@ from typing import Any, TextIO
 
 from bleepstore.errors import S3Error
 from bleepstore.http.object_headers import with_lower_names
-from bleepstore.metadata import Checksum, ObjectRecord
+from bleepstore.metadata import Checksum, Lock, ObjectRecord
+from bleepstore.metadata.default_retention import MODES
 from bleepstore.objects.checksums import ALGORITHMS, FULL_OBJECT, parse_value
 from bleepstore.s3.tags import tags_from_header
 from bleepstore.storage.disk_files import lock
@@ -29,6 +30,10 @@ FLUSH = 100
 """The file is flushed after this many lines. The next export writes lines again that a crash has lost."""
 MAX_LINE = 4 * 1024 * 1024
 """Maximum number of characters in a line. The metadata of an object is far smaller."""
+OPTIONAL = {"headers": "its headers", "metadata": "its user metadata", "tags": "its tags"}
+"""Fields that can have values which an import refuses, because another program wrote them to a cloud."""
+OF_BYTES = ("size", "modified", "etag", "opaque_etag", "checksum")
+"""The fields that identify the bytes of a file."""
 
 
 @dataclass(slots=True, kw_only=True, unsafe_hash=True)
@@ -44,7 +49,23 @@ class Entry:
     opened: Opened
 
 
-def line_of(bucket: str, path: str, row: ObjectRecord) -> str:
+def line_of(bucket: str, path: str, row: ObjectRecord, lock: Lock | None) -> tuple[str, list[str]]:
+    """The line of an object, and the properties that an import will not get from it."""
+    fields = _fields(bucket, path, row)
+    if lock is not None:
+        fields["lock"] = {"mode": lock.mode, "until": lock.until, "hold": bool(lock.hold)}
+    if _entry(line := _line(fields)) is not None:
+        return line, []
+
+    # Set the invalid fields aside. Otherwise the import would ignore the whole line.
+    bare: dict[str, Any] = {**fields, "headers": {}, "metadata": {}, "tags": None}
+    refused = [name for name in OPTIONAL if _entry(_line({**bare, name: fields.get(name)})) is None]
+    fields["refused"] = {name: fields.get(name) for name in refused}
+    fields |= {name: bare[name] for name in refused}
+    return _line(fields), [OPTIONAL[name] for name in refused]
+
+
+def _fields(bucket: str, path: str, row: ObjectRecord) -> dict[str, Any]:
     attributes = row.properties.attributes
     fields: dict[str, Any] = {
         "bucket": bucket,
@@ -57,10 +78,16 @@ def line_of(bucket: str, path: str, row: ObjectRecord) -> str:
         "metadata": with_lower_names(attributes.metadata),
         "storage_class": attributes.storage_class,
     }
+    if not fields["etag"]:
+        fields["opaque_etag"] = row.etag  # it is not a digest, but changes with the bytes
     if row.properties.tags is not None:
         fields["tags"] = row.properties.tags.decode()
     if attributes.checksum is not None and attributes.checksum.type == FULL_OBJECT:
         fields["checksum"] = {attributes.checksum.algorithm: attributes.checksum.value}
+    return fields
+
+
+def _line(fields: dict[str, Any]) -> str:
     return json.dumps(fields, sort_keys=True, separators=(",", ":"))
 
 
@@ -89,6 +116,12 @@ def _entry(line: str) -> Entry | None:
             fields.get("storage_class"),
             _checksum(_texts(fields.get("checksum", {}))),
         )
+        opened = Opened(
+            attributes=attributes,
+            tags=tags_from_header(tags),
+            etag=str(fields["etag"]),
+            lock=_lock(fields["lock"]) if "lock" in fields else None,
+        )
         return Entry(
             bucket=str(fields["bucket"]),
             key=str(fields["key"]),
@@ -96,7 +129,7 @@ def _entry(line: str) -> Entry | None:
             size=int(fields["size"]),
             etag=str(fields["etag"]),
             modified=int(fields["modified"]),
-            opened=Opened(attributes=attributes, tags=tags_from_header(tags), etag=str(fields["etag"])),
+            opened=opened,
         )
     except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError, S3Error):
         return None
@@ -114,28 +147,75 @@ def _checksum(fields: dict[str, str]) -> Checksum | None:
     return None
 
 
-class IndexWriter:
-    """Appends lines to an index."""
+def _lock(fields: dict[str, Any]) -> Lock:
+    hold = True if fields["hold"] else None
+    if fields["mode"] is None:
+        return Lock(hold=hold)
+    if fields["mode"] not in MODES:
+        raise ValueError("unknown retention mode")
+    return Lock(mode=fields["mode"], until=int(fields["until"]), hold=hold)
+
+
+def _hash_of_bytes(fields: dict[str, Any]) -> int:
+    return hash(repr([fields.get(name) for name in OF_BYTES]))
+
+
+class Index:
+    """The current line of each path."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._lines: dict[int, int] = {}
-        """Hashes of lines by hashes of their paths. Each object takes about 150 bytes."""
+        self._lines: dict[int, tuple[int, int]] = {}
+        """Hashes of a line and of its fields OF_BYTES, by the hash of its path. About 250 bytes each."""
+
+    def load(self) -> bool:
+        """Read the index, if it exists. Returns whether its last line is complete.
+
+        Raises CommandFailed, OSError.
+        """
+        is_last_line_complete = True
+        if self._exists():
+            for line in _lines(self._path):
+                is_last_line_complete = line.endswith("\n")
+                if _entry(line) is not None:
+                    self._remember(line.rstrip("\n"))
+        return is_last_line_complete
+
+    def _exists(self) -> bool:
+        exists = os.path.lexists(self._path)
+        if exists and not stat.S_ISREG(self._path.lstat().st_mode):
+            raise CommandFailed(f"{self._path}: is not a regular file: remove it")
+        return exists
+
+    def _remember(self, line: str) -> None:
+        fields = json.loads(line)
+        self._lines[hash(str(fields["path"]))] = hash(line), _hash_of_bytes(fields)
+
+    def has(self, path: str, line: str) -> bool:
+        """Whether ``line`` is the current line of a path."""
+        known = self._lines.get(hash(path))
+        return known is not None and known[0] == hash(line)
+
+    def has_bytes_of(self, path: str, row: ObjectRecord) -> bool:
+        """Whether the current line of a path was written for the bytes of ``row``."""
+        known = self._lines.get(hash(path))
+        return known is not None and known[1] == _hash_of_bytes(_fields("", path, row))
+
+
+class IndexWriter(Index):
+    """Appends lines to an index."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(path)
         self._file: TextIO | None = None
         self._unwritten = 0
 
     def __enter__(self) -> IndexWriter:
         """Read the existing index. Raises CommandFailed, and OSError, as when another export uses it."""
-        is_last_line_complete = True
-        if os.path.lexists(self._path) and not stat.S_ISREG(self._path.lstat().st_mode):
-            raise CommandFailed(f"{self._path}: is not a regular file: remove it")
+        self._exists()  # it refuses a link, which opening would follow
         self._file = _open_alone(self._path)
         try:
-            for line in _lines(self._path):
-                is_last_line_complete = line.endswith("\n")
-                entry = _entry(line)
-                if entry is not None:
-                    self._lines[hash(entry.path)] = hash(line.rstrip("\n"))
+            is_last_line_complete = self.load()
         except BaseException:
             self._file.close()
             raise
@@ -149,13 +229,9 @@ class IndexWriter:
             self._file.close()
             os.sync()
 
-    def has(self, path: str, line: str) -> bool:
-        """Whether ``line`` is the current line of a path."""
-        return self._lines.get(hash(path)) == hash(line)
-
-    def add(self, path: str, line: str) -> None:
+    def add(self, line: str) -> None:
         assert self._file is not None
-        self._lines[hash(path)] = hash(line)
+        self._remember(line)
         self._file.write(f"{line}\n")
         self._unwritten += 1
         if self._unwritten >= FLUSH:
