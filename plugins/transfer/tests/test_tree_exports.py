@@ -115,6 +115,7 @@ def test_export_has_latest_versions_and_reports_number_of_older_ones(make_place,
     ran = place.run("export", tmp_path / "out")
     assert ran.code == 0
     assert ran.lines[0].startswith("older versions photos: 2 are not exported")
+    assert ran.lines[1].startswith("not copied *: bucket settings: ")
     assert "2 older versions" in ran.lines[-1]
     assert files(tmp_path / "out")["photos/k"] == b"333"
 

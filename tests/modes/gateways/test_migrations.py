@@ -141,8 +141,7 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
         check(there, words=said)
         code, lines, _ = run(tmp_path / "server", "export", "s3://", *where, target.url)
         assert code == 0
-        (summary,) = lines
-        assert summary.endswith(" 5 there already: clean")
+        assert lines[-1].endswith(" 5 there already: clean")
         there.close()
 
 

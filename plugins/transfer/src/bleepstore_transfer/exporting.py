@@ -13,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+from bleepstore.auth.policies.named_buckets import NEEDS_OWNER
 from bleepstore.backups.folder_records import check_outside
 from bleepstore.backups.point_options import add_point_options, check_apart, open_backup, refuse_point_options
 from bleepstore.exchange import Services
@@ -122,6 +123,24 @@ async def _export(options: Namespace, services: Services, report: Report) -> Non
         await target.stop()
     await _report_hidden(options, services, buckets, report)
     await report_unseen(options, services, report)
+    if not options.bucket and not options.prefix:
+        await _mention_rest(services, buckets, report, has_object_acls=export.has_seen_acl)
+
+
+async def _mention_rest(
+    services: Services, buckets: Sequence[BucketRecord], report: Report, *, has_object_acls: bool
+) -> None:
+    """Say what else the store has, because an export of all objects could be taken for a backup."""
+    names = []
+    with suppress(*LISTING_ERRORS):  # damaged users do not concern an export
+        if (await services.metadata.iam_documents("user/", limit=1)).entries:
+            names.append("users")
+    if any(bucket.documents - {NEEDS_OWNER} for bucket in buckets):
+        names.append("bucket settings")
+    if has_object_acls or any(bucket.acl is not None for bucket in buckets):
+        names.append("ACLs")
+    if names:
+        report.mention(names, "an export contains only objects: `bleepstore backup` saves the rest")
 
 
 async def _buckets(services: Services, only: Sequence[str]) -> tuple[list[BucketRecord], list[str]]:

@@ -39,6 +39,8 @@ class Export:
         self._dry_run: bool = options.dry_run
         self._breaker = CircuitBreaker()
         self._large = asyncio.Semaphore(AT_ONCE)
+        self.has_seen_acl = False
+        """Whether an object had an ACL. An export does not copy them."""
 
     async def export_object(self, bucket: BucketRecord, entry: tuple[str, int]) -> None:
         """Copy an object if the target does not have it. Report errors that concern only this object.
@@ -71,6 +73,7 @@ class Export:
         if row is None:
             return
         self._report.progress.objects += 1
+        self.has_seen_acl |= row.properties.acl is not None
         try:
             finding = await self._export(await self._original(bucket, row))
         except CHANGED:

@@ -81,6 +81,11 @@ class Report:
         self.omitted += len(names)
         self._print("not copied", bucket, "", f"{', '.join(names)}: {remedy}", {"settings": names})
 
+    def mention(self, names: Sequence[str], remedy: str) -> None:
+        """After the objects, name what the command never copies. A run that copies nothing is quiet."""
+        if not self.counts.keys().isdisjoint(("imported", "to import", "exported", "to export")):
+            self._print("not copied", "*", "", f"{', '.join(names)}: {remedy}", {"settings": names})
+
     def _print(self, kind: str, bucket: str, key: str, detail: str, more: dict[str, Any]) -> None:
         if self.line is None:
             return
