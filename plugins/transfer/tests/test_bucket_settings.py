@@ -78,7 +78,8 @@ def test_import_lists_what_it_leaves_behind_and_is_not_clean(run, place, s3, buc
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     ran = run()
     assert ran.code == 0
-    versions, settings, acl, summary = ran.out.splitlines()
+    versions, settings, acl, users, summary = ran.out.splitlines()
+    assert users.startswith("not copied *: users, ")
     assert versions.startswith(f"not copied {bucket}: older versions: ")
     assert "--replica" in versions
     assert settings.startswith(f"not copied {bucket}: versioning, CORS, lifecycle, policy: ")

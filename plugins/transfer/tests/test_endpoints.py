@@ -131,7 +131,7 @@ def test_keys_are_imported_without_the_prefix_of_the_source(place, there, url):
     assert place.keys("photos") == ["a/empty"]
 
 
-def test_object_removed_during_the_run_is_reported(place, there, url, monkeypatch):
+def test_object_removed_during_the_run_is_only_counted(place, there, url, monkeypatch):
     from bleepstore_transfer.endpoint_source import EndpointSource
 
     open_item = EndpointSource.open
@@ -142,8 +142,8 @@ def test_object_removed_during_the_run_is_reported(place, there, url, monkeypatc
 
     monkeypatch.setattr(EndpointSource, "open", gone)
     ran = place.run("import", "s3://music", "--endpoint", url)
-    assert ran.code == 1
-    assert ran.lines[0].split(":")[0] == "unreadable music/song"
+    assert ran.code == 0
+    assert ran.lines == ["1 object, 1 deleted during the import: clean"]
     assert place.keys("music") == []
 
 

@@ -8,7 +8,6 @@ import pytest
 from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import KnownVersion
 from bleepstore_transfer.import_sources import Item
-from bleepstore_transfer.object_import import is_same
 from bleepstore_transfer.plugin_sources.version_plan import CHANGED, decide
 from bleepstore_transfer.replica_plan import DELETED, HERE, NEW, NO_HISTORY
 
@@ -24,23 +23,6 @@ def item(size=10, etag=ETAG, modified=5999, version=None):
     return Item(
         bucket="bucket", key="key", place="", size=size, etag=etag, modified=modified, version=version
     )
-
-
-@pytest.mark.parametrize(
-    ("source", "dated_upstream", "expected"),
-    [
-        (item(modified=1), False, True),
-        (item(etag=""), False, True),
-        (item(size=11), False, False),
-        (item(etag="", modified=1), False, False),
-        (item(etag=OTHER, modified=1), True, False),
-        (item(etag="", modified=1), True, True),
-        (item(etag=""), True, True),
-        (item(etag="", modified=6000), True, False),
-    ],
-)
-def test_import_skips_only_an_item_with_the_same_size_and_etag_or_time(source, dated_upstream, expected):
-    assert is_same(ROW, source, dated_upstream=dated_upstream) == expected
 
 
 async def decisions(items, *, overwrite, row=None, history=None):

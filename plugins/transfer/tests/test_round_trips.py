@@ -12,7 +12,7 @@ from bleepstore.objects.checksums import ALGORITHMS, checksummer
 from bleepstore.objects.file_tree import Spelling, _folded
 from bleepstore.upkeep.findings import is_key
 from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore_transfer.import_sources import Item, Opened, Source
+from bleepstore_transfer.import_sources import Item, ItemReader, Opened
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.tree_names import INDEX
@@ -37,17 +37,11 @@ class Made:
     modified: int = 1_000_123
 
 
-class Given(Source):
+class Given(ItemReader):
     """A source for objects that the test generates."""
 
     def __init__(self, objects):
         self._objects = {made.key: made for made in objects}
-
-    def buckets(self, only):
-        raise NotImplementedError
-
-    def items(self, only, prefix):
-        raise NotImplementedError
 
     async def open(self, item):
         made = self._objects[item.key]
@@ -74,7 +68,7 @@ def filled(bucket, *objects):
                 etag=made.etag,
                 place="",
             )
-            await importer.import_item(row, item)
+            await importer._copy(row, item)
         assert not report.found, report.found
 
     return fill

@@ -33,16 +33,10 @@ async def put(services, bucket: str, key: str, data: bytes, **more) -> None:
     from bleepstore.metadata import Attributes
     from bleepstore.upkeep.missing_buckets import find_bucket
     from bleepstore_transfer.command_runner import Report
-    from bleepstore_transfer.import_sources import Item, Opened, Source
+    from bleepstore_transfer.import_sources import Item, ItemReader, Opened
     from bleepstore_transfer.object_import import Importer
 
-    class Given(Source):
-        def buckets(self, only):
-            raise NotImplementedError
-
-        def items(self, only, prefix):
-            raise NotImplementedError
-
+    class Given(ItemReader):
         async def open(self, item):
             async def pieces():
                 yield data
@@ -61,7 +55,7 @@ async def put(services, bucket: str, key: str, data: bytes, **more) -> None:
         services, Given(), report, Namespace(overwrite=True, verify=False, dry_run=False, settings_too=False)
     )
     found = await find_bucket(services, bucket, make=True)
-    await importer.import_item(
+    await importer._copy(
         found,
         Item(bucket=bucket, key=key, size=len(data), modified=more.get("at", 1_000_123), etag="", place=""),
     )

@@ -41,7 +41,8 @@ def test_import_creates_a_bucket_for_each_folder(place, tree):
     ran = place.run("import", tree, "--verify")
     assert ran.code == 0
     assert ran.err == ""
-    assert ran.lines[-1].endswith("4 imported: clean")
+    assert ran.lines[-2].endswith("4 imported: clean")
+    assert ran.lines[-1] == "source and copy are identical: 4 objects, 300,006 bytes"
     rows = place.rows("photos")
     assert sorted(rows) == ["2024/a.jpg", "empty", "small.txt"]
     row = rows["2024/a.jpg"]
@@ -75,7 +76,7 @@ def test_objects_in_front_of_s3_have_the_time_of_their_import(cloud, upstream, t
     assert cloud.run("rescan").code == 0
     assert "4 here already" in cloud.run("import", tree).out
     os.utime(tree / "music/song", (begun, begun))  # in the far future
-    assert "changed music/song" in cloud.run("import", tree).out
+    assert "4 here already" in cloud.run("import", tree).out
 
 
 def test_older_file_of_the_same_size_is_noticed_in_front_of_s3(cloud, upstream, tree):
@@ -177,8 +178,8 @@ def test_file_that_changes_while_it_is_read_leaves_nothing(place, tree, monkeypa
 
 
 @pytest.mark.parametrize("size", [300_000, 100])
-def test_file_that_is_overwritten_while_it_is_read_is_not_taken(place, tree, monkeypatch, size):
-    """The file has the same size, but parts of two states."""
+def test_file_that_is_overwritten_while_it_is_read_is_read_again(place, tree, monkeypatch, size):
+    """The first read has the right size, but parts of two states."""
     victim = tree / "photos/2024/a.jpg"
     victim.write_bytes(b"1" * size)
     from bleepstore_transfer import tree_source
@@ -193,14 +194,12 @@ def test_file_that_is_overwritten_while_it_is_read_is_not_taken(place, tree, mon
             return data
 
     def opened(item):
-        return Overwritten(item.place) if item.place == str(victim) else real(item)
+        return Overwritten(item.place) if item.place == str(victim) and item.modified else real(item)
 
     monkeypatch.setattr(tree_source, "_open", opened)
     ran = place.run("import", tree, "--bucket", "photos")
-    assert ran.code == 1
-    assert ran.lines[0].startswith("unreadable photos/2024/a.jpg: ")
-    assert "file changed" in ran.lines[0]
-    assert place.keys("photos") == ["empty", "small.txt"]
+    assert ran.code == 0
+    assert place.data("photos", "2024/a.jpg") == b"2" * size
     assert traces(place) == []
 
 
@@ -346,9 +345,10 @@ def test_import_over_a_locked_object_makes_a_version_that_is_locked_from_now_on(
 
 def test_import_of_a_bucket_without_folder_points_to_into(place, tree):
     ran = place.run("import", tree, "--bucket", "films", "--bucket", "music")
-    assert "no folder films" in ran.err
-    assert "--into films" in ran.err
-    assert "music" not in ran.err
+    assert ran.code == 1
+    assert ran.lines[0].startswith("not found films: ")
+    assert "--into films" in ran.lines[0]
+    assert place.keys("music") == ["song"]
 
 
 @pytest.mark.parametrize("source", [["."], ["music", "--into", "music"]])

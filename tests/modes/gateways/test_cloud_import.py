@@ -48,7 +48,7 @@ def test_import_skips_folders_and_names_what_it_cannot_copy(used, tmp_path):
     used.put("folder/file")
     command = ("import", tmp_path / "local", used.url, "--endpoint", used.endpoint)
     output = run(*command, environ=used.upstream.environ, status=1)
-    for text in ("1 imported", "1 skipped", "verbose: its metadata", "Acme Inc./invoice: skipped"):
+    for text in ("2 imported", "1 skipped", "incomplete upstream/verbose: ", "Acme Inc./invoice: skipped"):
         assert text in output
 
 

@@ -155,7 +155,7 @@ def user_metadata(headers: Mapping[str, str]) -> dict[str, str]:
     if not sent:
         return sent
     _check_size(sent, MAX_ENCODED_BYTES)
-    metadata = {name: _decode_value(value) for name, value in sent.items()}
+    metadata = {name: decode_metadata_value(value) for name, value in sent.items()}
     _check_size(metadata, MAX_METADATA_BYTES)
     return metadata
 
@@ -185,7 +185,7 @@ def utf8_metadata_headers(metadata: Mapping[str, str]) -> dict[str, str]:
     return headers
 
 
-def _decode_value(value: str) -> str:
+def decode_metadata_value(value: str) -> str:
     if not value.isascii():
         try:
             return value.encode("latin-1").decode()

@@ -75,7 +75,7 @@ class KnownDamage:
             # A range is read for its digests anyway. But a gateway can verify only whole objects.
             is_suspect = is_recorded and services.storage.capabilities.shared
         else:
-            is_suspect = is_recorded or await self._is_suspect(record)
+            is_suspect = is_recorded or await self.is_suspect(record)
         if not (is_suspect or verify):
             return
 
@@ -106,7 +106,8 @@ class KnownDamage:
         except NotImplementedError:
             return  # most clouds do not return the parts of an unfinished upload
 
-    async def _is_suspect(self, record: ObjectRecord) -> bool:
+    async def is_suspect(self, record: ObjectRecord) -> bool:
+        """Whether known damage may concern the bytes of a version."""
         if self._is_incomplete or await self._has_damaged_key(record.properties.attributes.encryption):
             return True
         if not self._locations:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import logging
 import time
 from argparse import Namespace
@@ -13,6 +12,7 @@ from bleepstore.config.served_bucket import cloud_url
 from bleepstore.config.storage_urls import read_url
 from bleepstore.metadata.encryption import SSE_KMS
 from bleepstore.objects.gateway.upstream_changes import with_valid_headers
+from bleepstore.objects.store import CHANGED
 from bleepstore.plugin import Context
 from bleepstore.storage import Blob, StorageFault, Unavailable
 from bleepstore.storage._cloud_bucket import CloudBucket, Unserved
@@ -20,7 +20,8 @@ from bleepstore.storage.native import UpstreamObject
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.findings import INTO_HINT, is_selected, is_usable
 
-from bleepstore_transfer.import_sources import Item, Opened, Source, attributes_of
+from bleepstore_transfer.import_sources import Item, Opened, Outdated, Source, storable_attributes
+from bleepstore_transfer.read_ahead import read_ahead
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.s3_endpoint import AT_ONCE
 
@@ -41,6 +42,7 @@ class CloudSource(Source):
             )
         self._bucket: str = options.into or self._url.split("/")[2]
         self._cloud = _backend(options, self._bucket)
+        self._service = ""
 
     async def buckets(self, only: Collection[str]) -> AsyncIterator[str]:
         await self._connect()
@@ -48,18 +50,23 @@ class CloudSource(Source):
             yield self._bucket
 
     async def _connect(self) -> None:
+        if self._service:
+            return
         try:
-            await self._cloud.service()
+            self._service = await self._cloud.service()
             await self._cloud.list_once()
         except StorageFault as fault:
             raise CommandFailed(f"{self._url}: {fault}") from fault
+
+    def origin_of(self, bucket: str) -> str:
+        return f"{self._service} {self._url}" if bucket == self._bucket else ""
 
     async def items(self, only: Collection[str], prefix: str) -> AsyncIterator[Item]:
         await self._connect()
         if not is_selected(self._bucket, list(only), self._report, INTO_HINT):
             return
         try:
-            async for page in self._cloud.entries(self._bucket, prefix=prefix):
+            async for page in read_ahead(self._cloud.entries(self._bucket, prefix=prefix)):
                 for listed in page:
                     if isinstance(listed, Unserved):
                         self._report_unserved(listed)
@@ -74,21 +81,35 @@ class CloudSource(Source):
         else:
             self._report.add_finding("unusable", self._bucket, listed.key, f"skipped because {listed.cause}")
 
-    async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
-        """Raises ObjectFault, for example if the object has changed since it was listed."""
-        blob = Blob(name=f"{item.bucket}/{item.key}", size=item.size, token=item.place)
-        if item.described is not None:
-            return item.described, self._pieces(blob)
+    async def find(self, bucket: str, key: str) -> Item | None:
+        found = await self._stat(key)
+        return None if found is None else _item(found)
+
+    async def _stat(self, key: str) -> UpstreamObject | None:
         try:
-            found = await self._cloud.stat(blob.name)
+            return await self._cloud.stat(self._cloud.name_of(self._bucket, key))
         except StorageFault as fault:
             raise _object_fault(fault) from fault
-        if found is None or found.token != blob.token:
-            raise ObjectFault("it was changed or deleted during the import")
+
+    async def is_listed(self, item: Item) -> bool:
         try:
-            return _describe(found), self._pieces(blob)
-        except ValueError as error:
-            raise ObjectFault(f"its metadata cannot be stored: {error}") from error
+            page = await anext(self._cloud.entries(self._bucket, prefix=item.key), None)
+        except StorageFault as fault:
+            raise _object_fault(fault) from fault
+        return any(entry.key == item.key for entry in page or ())
+
+    async def describe(self, item: Item) -> Opened:
+        if item.described is not None:
+            return item.described
+        found = await self._stat(item.key)
+        if found is None or found.token != item.token:
+            raise Outdated("it was changed or deleted during the import")
+        return _describe(found)
+
+    async def open(self, item: Item) -> tuple[Opened, AsyncGenerator[bytes, None]]:
+        return await self.describe(item), self._pieces(
+            Blob(name=item.place, size=item.size, token=item.token)
+        )
 
     async def _pieces(self, blob: Blob) -> AsyncGenerator[bytes, None]:
         try:
@@ -124,26 +145,25 @@ def _clock() -> int:
 
 def _item(listed: UpstreamObject) -> Item:
     # Listings omit the digests or the metadata of an object with a KMS key.
-    described = None
-    if not _has_kms_key(listed):
-        with contextlib.suppress(ValueError):  # `open` reports it
-            described = _describe(listed)
+    described = None if _has_kms_key(listed) else _describe(listed)
     return Item(
         bucket=listed.bucket,
         key=listed.key,
         size=listed.size,
         modified=listed.modified,
         etag=listed.etag or "",
-        place=listed.token,
+        place=listed.name,
+        token=listed.token,
         described=described,
     )
 
 
 def _describe(found: UpstreamObject) -> Opened:
-    """Raises ValueError if S3 does not allow the metadata."""
     valid = with_valid_headers(found)
-    attributes = attributes_of(valid.headers, {name.lower(): text for name, text in valid.metadata.items()})
-    return Opened(attributes=attributes, etag=found.etag or "", has_kms_key=_has_kms_key(found))
+    attributes, omitted = storable_attributes(valid.headers, valid.metadata)
+    return Opened(
+        attributes=attributes, etag=found.etag or "", has_kms_key=_has_kms_key(found), omitted=omitted
+    )
 
 
 def _has_kms_key(found: UpstreamObject) -> bool:
@@ -151,4 +171,6 @@ def _has_kms_key(found: UpstreamObject) -> bool:
 
 
 def _object_fault(fault: StorageFault) -> ObjectFault:
+    if isinstance(fault, CHANGED):
+        return Outdated(str(fault))
     return ObjectFault(str(fault), answered=not isinstance(fault, Unavailable))

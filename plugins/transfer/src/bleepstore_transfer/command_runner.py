@@ -60,7 +60,7 @@ def add_options(parser: ArgumentParser, *, copies: bool = True) -> None:
     if copies:
         parser.add_argument("--prefix", default="", metavar="TEXT", help="only keys with this prefix")
         parser.add_argument("--overwrite", action="store_true", help="replace objects that differ")
-        parser.add_argument("--verify", action="store_true", help="read all copies and compare their digests")
+        parser.add_argument("--verify", action="store_true", help="compare all copies with their source")
         parser.add_argument(
             "--dry-run", action="store_true", help="show what would be done without changing anything"
         )

@@ -16,33 +16,28 @@ from itertools import islice
 from pathlib import Path
 
 from bleepstore.app.lost_store import check_not_lost
-from bleepstore.app.provisioning.configured_buckets import adopt_folder
 from bleepstore.config import minio_volumes
 from bleepstore.config.data_directory import check_writable, local_objects, missing_database
 from bleepstore.exchange import Services
 from bleepstore.imports import ImportSource, Unreadable
 from bleepstore.interprocess import system
-from bleepstore.metadata import BucketRecord
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.sqlite.system_files import content_of
-from bleepstore.storage.native import UpstreamObject
 from bleepstore.terminal import NO_STORE, CommandFailed, Line, print_error
-from bleepstore.upkeep.missing_buckets import find_bucket
-from bleepstore.upkeep.parallel_work import for_each
-from bleepstore.upkeep.upstream_listing import Upstream, gateway_of, is_same, upstream_of
+from bleepstore.upkeep.upstream_listing import gateway_of, upstream_of
 from bleepstore.user_input.bucket_addresses import merge_prefixes, whole_bucket
 
 from bleepstore_transfer import s3_endpoint
-from bleepstore_transfer.command_runner import add_options, counting, run_on_store
-from bleepstore_transfer.import_sources import Item, Source
-from bleepstore_transfer.object_import import Importer
+from bleepstore_transfer.adopting import adopt_all
+from bleepstore_transfer.command_runner import add_options, run_on_store
+from bleepstore_transfer.copying import copy_source, selected_buckets
+from bleepstore_transfer.import_sources import Source
 from bleepstore_transfer.plugin_sources.source_choice import is_plugin_source, open_source
 from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.self_copies import check_import
 from bleepstore_transfer.source_dialects import for_new_store
 from bleepstore_transfer.store_folders import is_data_directory, was_served
 from bleepstore_transfer.tree_source import TreeSource, has_only_objects
-from bleepstore_transfer.verifying import verify_stored
 
 CLOUD_SCHEMES = ("gs://", "az://")
 SCHEMES = (s3_endpoint.SCHEME, *CLOUD_SCHEMES)
@@ -68,6 +63,8 @@ def configure(parser: ArgumentParser) -> None:
     parser.add_argument("--replica", action="store_true", help=text)
     text = "also copy bucket settings from an S3 server, such as policies, versioning and lifecycle rules"
     parser.add_argument("--settings", action="store_true", dest="settings_too", help=text)
+    text = "delete unchanged copies from earlier imports if SOURCE no longer has them"
+    parser.add_argument("--delete", action="store_true", help=text)
     text = "take over a gateway's objects, after its metadata.db or its marker in the cloud was lost"
     parser.add_argument("--claim", action="store_true", help=text)
     add_options(parser)
@@ -110,6 +107,8 @@ def run(options: Namespace) -> int:
             return report.finish()
         if source is None:
             _check_tree_source(options)
+        elif options.delete:
+            raise CommandFailed("--delete cannot be used with a MinIO volume: import it into a new store")
         else:
             work = partial(_import_from_plugin, options, source)
             preview = work
@@ -142,8 +141,14 @@ def _check(options: Namespace) -> None:
         raise CommandFailed(
             "--replica and --overwrite cannot be used together: replicas never replace versions"
         )
+    if options.replica and options.delete:
+        raise CommandFailed("--replica and --delete cannot be used together: --replica copies delete markers")
     if options.directory is not None and options.source is None:
         _check_directory(options)
+    if options.delete and options.source is None:
+        raise CommandFailed(
+            "--delete needs a SOURCE: to follow a gateway's cloud, use `bleepstore rescan --fix`"
+        )
     if options.into is not None and not is_bucket_name(options.into):
         raise CommandFailed(f"--into {options.into}: this is not a valid bucket name")
     if options.replica and not _is_from_server(options):
@@ -246,7 +251,7 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         if gateway is not None:
             await check_import(options, services, _source(options, Report.silent()))
         async with _settings(options, services, report) as with_own_rules:
-            await _copy(options, services, report, with_own_rules)
+            await copy_source(options, services, report, partial(_source, options), with_own_rules)
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)
     elif options.into is not None:
@@ -256,7 +261,7 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
             "a bucket, give that folder as SOURCE"
         )
     else:
-        await _adopt_all(options, upstream_of(services, gateway, report, options.bucket), report)
+        await adopt_all(options, upstream_of(services, gateway, report, options.bucket), report)
     if options.claim and report.found:  # the exit code would suggest a failure
         print_error("the claim has succeeded: the findings concern only single objects")
 
@@ -265,6 +270,7 @@ async def _preview(options: Namespace, _: None, report: Report) -> None:
     """A dry run before the store exists: everything is to import."""
     source = _source(options, report)
     async with _settings(options, None, report):
+        await selected_buckets(options, source, report)
         async for _item in source.items(options.bucket, options.prefix):
             report.progress.objects += 1
             report.count("to import")
@@ -286,56 +292,7 @@ async def _settings(options: Namespace, services: Services | None, report: Repor
     await settings.begin({_place(options).bucket or name: name for name in names})
     yield settings.with_own_rules
     await settings.finish()
-
-
-async def _adopt_all(options: Namespace, upstream: Upstream, report: Report) -> None:
-    """Add metadata for the objects in the cloud."""
-    services = upstream.services
-
-    async def sizes(silent: Report) -> AsyncIterator[int]:
-        listing = upstream_of(services, upstream.gateway, silent, options.bucket)
-        async for name in listing.buckets():
-            async for listed in listing.objects(name, options.prefix):
-                yield listed.size if options.verify else 0
-
-    async with counting(report, sizes):
-        async for name in upstream.buckets():
-            if options.dry_run:
-                bucket = await services.metadata.bucket(name)
-            else:
-                bucket = await adopt_folder(services, name)
-            await for_each(
-                upstream.objects(name, options.prefix), partial(_adopt, options, upstream, report, bucket)
-            )
-
-
-async def _copy(options: Namespace, services: Services, report: Report, with_own_rules: set[str]) -> None:
-    source = _source(options, report)
-    importer = Importer(services, source, report, options, with_own_rules)
-    buckets: dict[str, BucketRecord | None] = {}
-
-    async def import_item(item: Item) -> None:
-        bucket = buckets.get(item.bucket)
-        if bucket is None:
-            bucket = await find_bucket(services, item.bucket, make=not options.dry_run)
-            buckets[item.bucket] = bucket
-        await importer.import_item(bucket, item)
-
-    async def sizes(silent: Report) -> AsyncIterator[int]:
-        async for item in _source(options, silent).items(options.bucket, options.prefix):
-            yield item.size * (2 if options.verify else 1)
-
-    if isinstance(source, TreeSource) and options.bucket and options.into is None:
-        folders = {name async for name in source.buckets(options.bucket)}
-        for name in sorted(set(options.bucket) - folders):
-            print_error(
-                f"{options.source} has no folder {name}; to import into this bucket, use --into {name}"
-            )
-    if not options.dry_run and not options.prefix:
-        async for name in source.buckets(options.bucket):
-            await find_bucket(services, name, make=True)
-    async with counting(report, sizes):
-        await for_each(source.items(options.bucket, options.prefix), import_item, at_once=source.at_once)
+    report.mention(["users", "ACLs and annotations of objects"], "create them again if you need them")
 
 
 def _source(options: Namespace, report: Report) -> Source:
@@ -358,33 +315,3 @@ def _place(options: Namespace) -> s3_endpoint.BucketPrefix:
     if place.bucket is None and options.into is not None:
         raise CommandFailed("--into needs a single bucket as SOURCE: s3://BUCKET")
     return place
-
-
-async def _adopt(
-    options: Namespace,
-    upstream: Upstream,
-    report: Report,
-    bucket: BucketRecord | None,
-    listed: UpstreamObject,
-) -> None:
-    """Add metadata for one object in the cloud, if it has none."""
-    key = listed.key
-    row = await upstream.row(bucket, key)
-    if row is not None and is_same(row, listed):
-        report.count("here already")
-    elif row is not None and not options.overwrite:
-        remedy = "update the store with --overwrite or `bleepstore rescan --fix`"
-        text = f"{upstream.place} has a different object: {remedy}"
-        report.add_finding("changed", listed.bucket, key, text)
-        return
-    elif options.dry_run or bucket is None:
-        report.count("to import")
-        return
-    else:
-        is_updated = await upstream.update_row(bucket, listed.name, key, row)
-        if not is_updated:
-            return
-        is_deleted = await upstream.row(bucket, key) is None
-        report.count("deleted during the import" if is_deleted else "imported")
-    if options.verify and bucket is not None:
-        await verify_stored(upstream.services, bucket, key, report)

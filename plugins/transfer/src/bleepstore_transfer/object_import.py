@@ -1,16 +1,23 @@
 """Copies single objects from a source to the store, with any storage backend.
 
 An object becomes visible when all its bytes are stored and verified. A copy that fails leaves no data behind.
-An imported object keeps the time of the source, so that the next run can skip it. Only a gateway to S3 uses
-the time of the cloud. For lifecycle rules, the age of the object starts at the import.
+An imported object keeps the time of the source, except in a gateway to S3. For lifecycle rules, its age
+starts at the import.
 """
 
 from __future__ import annotations
 
 import asyncio
 from argparse import Namespace
-from collections.abc import AsyncGenerator, Collection
-from contextlib import aclosing, nullcontext, suppress
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterator
+from contextlib import (
+    AbstractAsyncContextManager,
+    aclosing,
+    asynccontextmanager,
+    contextmanager,
+    nullcontext,
+    suppress,
+)
 from dataclasses import replace
 
 from bleepstore.auth.policies.public_buckets import is_public
@@ -18,34 +25,32 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Services
 from bleepstore.metadata import (
     BucketRecord,
+    Committed,
     Lock,
     MetadataBusy,
     ObjectProperties,
-    ObjectRecord,
     Reason,
     Refused,
 )
 from bleepstore.metadata.arrivals import with_arrival
 from bleepstore.metadata.commands import CommitObject, Condition
+from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.encryption import DSSE_KMS, ENCRYPTION, SSE_KMS, Encryption
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.metadata.write_times import RecordWriteTimes
-from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.encryption.bucket_defaults import EncryptionRule
 from bleepstore.objects.server_body import ServerBody
 from bleepstore.objects.store import DEFAULT_ALGORITHM, NewObject
 from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
-from bleepstore.upkeep.findings import is_reachable
-from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.command_runner import CircuitBreaker
 from bleepstore_transfer.import_sources import SMALL, Item, ItemReader, Opened
 from bleepstore_transfer.progress import Progress
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.s3_endpoint import AT_ONCE
-from bleepstore_transfer.verifying import VerificationFailed, fault_of, verify_stored
+from bleepstore_transfer.verifying import VerificationFailed
 
 
 class ItemBody(ServerBody):
@@ -91,68 +96,41 @@ class Importer:
         self._verify: bool = options.verify
         self._dry_run: bool = options.dry_run
         self._copies_policies: bool = options.settings_too
-        gateway = gateway_of(services)
-        self._dated_upstream = gateway is not None and gateway.storage.repeats_tokens
         self._backend = CircuitBreaker()
         self._outside = CircuitBreaker()
         self._large = asyncio.Semaphore(AT_ONCE)
         self._level_lock = asyncio.Lock()
         self._may_lack_level = services.metadata.replicated
 
-    async def import_item(self, bucket: BucketRecord | None, item: Item) -> None:
-        """Copy an item if the store does not have it. Report errors that concern only this item.
+    def _turn(self, item: Item) -> AbstractAsyncContextManager[None]:
+        """Limit how many large objects are read at the same time."""
+        return self._large if item.size > SMALL else nullcontext()
 
-        Raises errors that end the import: OutOfSpace, MetadataUnavailable, MetadataFull, and CommandFailed if
-        the source or the storage backend is down.
-        """
-        self._report.progress.objects += 1
-        if not is_reachable(self._services.dialect, item.bucket, item.key, self._report):
-            return
-        row = None
-        if bucket is not None:  # a dry run does not create a missing bucket
-            try:
-                row = await current_row(self._services.objects, bucket, item.key)
-            except (S3Error, StorageFault) as error:  # a served bucket asks its cloud
-                cause = error.message if isinstance(error, S3Error) else str(error)
-                self._add_finding("unwritable", item, cause)
-                return
-        try:
-            is_here = row is not None and await self._is_imported(row, item)
-        except ObjectFault as error:
-            self._add_finding("unreadable", item, str(error))
-            return
-        if is_here:
-            self._report.count("here already")
-            self._report.progress.spared += item.size
-        elif row is not None and not self._overwrite:
-            self._add_finding(
-                "changed", item, "the store has a different object with this key: --overwrite replaces it"
-            )
-            return
-        elif self._dry_run or bucket is None:
-            self._report.count("to import")
-            return
-        elif not await self._copy(bucket, item):
-            return
-        if self._verify and bucket is not None:
-            await verify_stored(self._services, bucket, item.key, self._report)
-
-    async def _is_imported(self, row: ObjectRecord, item: Item) -> bool:
-        """Whether the store already has an item. Raises ObjectFault."""
-        if not is_same(row, item, dated_upstream=self._dated_upstream):
-            return False
-        if not self._dated_upstream or item.replaced <= row.modified:
-            return True
-        # The imported file may have been replaced by an older file of the same size: compare the bytes.
-        _, pieces = await self._source.open(item)
-        return await fault_of(self._services, row, pieces, self._report) is None
+    @asynccontextmanager
+    async def _reading(self, item: Item) -> AsyncIterator[tuple[Opened, AsyncGenerator[bytes, None]]]:
+        async with self._turn(item):
+            opened, pieces = await self._source.open(item)
+            async with aclosing(pieces):
+                yield opened, pieces
 
     async def _copy(self, bucket: BucketRecord, item: Item, replica: Replica | None = None) -> bool:
+        """Returns whether the item was stored. Raises the errors that :meth:`_reporting` passes on."""
+        with self._reporting(item):
+            async with self._reading(item) as (opened, pieces):
+                await self._store(bucket, item, opened, pieces, replica)
+            self._report.count("imported")
+            return True
+        return False
+
+    @contextmanager
+    def _reporting(self, item: Item) -> Iterator[None]:
+        """Report the errors that concern only this item.
+
+        Others end the import: OutOfSpace, MetadataUnavailable, MetadataFull, and CommandFailed if the source
+        or the storage backend is down.
+        """
         try:
-            async with self._large if item.size > SMALL else nullcontext():
-                opened, pieces = await self._source.open(item)
-                async with aclosing(pieces):
-                    await self._store(bucket, item, opened, pieces, replica)
+            yield
         except OutOfSpace:
             raise
         except VerificationFailed as error:
@@ -175,9 +153,6 @@ class Importer:
         else:
             self._backend.succeeded()
             self._outside.succeeded()
-            self._report.count("imported")
-            return True
-        return False
 
     def _refused(self, item: Item, refused: Refused) -> None:
         if refused.reason is Reason.IF_NONE_MATCH:  # it is in the cloud, and had no row yet
@@ -190,8 +165,7 @@ class Importer:
             self._add_finding("refused", item, refused.reason.value)
 
     def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
-        """The lock for an imported object. Only replicas keep the lock that they have at the source."""
-        return None
+        return lock if OBJECT_LOCK in bucket.documents else None
 
     def _keeps_age(self, bucket: BucketRecord, replica: Replica | None) -> bool:
         """Whether lifecycle rules count from the date at the source, and not from the import."""
@@ -210,16 +184,25 @@ class Importer:
         pieces: AsyncGenerator[bytes, None],
         replica: Replica | None,
     ) -> None:
+        await self._put(bucket, item, opened, pieces, replica)
+
+    async def _put(
+        self,
+        bucket: BucketRecord,
+        item: Item,
+        opened: Opened,
+        pieces: AsyncGenerator[bytes, None],
+        replica: Replica | None,
+    ) -> tuple[Committed, str]:
+        """Store an item as one piece. Returns the result, and the MD5 of the bytes that the source sent."""
         services = self._services
         attributes = opened.attributes
         if not opened.has_class:
             attributes = replace(attributes, storage_class=bucket.default_storage_class)
         if opened.has_kms_key and await self._must_request_kms(bucket):
             attributes = replace(attributes, encryption=Encryption(SSE_KMS))
-        received = await services.objects.receive(
-            ItemBody(item, opened, pieces, self._report.progress),
-            NewObject(bucket, item.key, attributes),
-        )
+        body = ItemBody(item, opened, pieces, self._report.progress)
+        received = await services.objects.receive(body, NewObject(bucket, item.key, attributes))
         # The command has the current time, from which retentions and the age of the replaced version count.
         # The time of the item is in `modified`. That field needs the feature level of versioning.
         versioned = VERSIONING in bucket.documents
@@ -231,7 +214,7 @@ class Importer:
         attributes = replace(attributes, checksum=received.checksum)
         if not self._keeps_age(bucket, replica):
             attributes = with_arrival(attributes, services.clock())
-        await received.commit(
+        committed = await received.commit(
             CommitObject(
                 id=services.new_id(),
                 at=services.clock() if versioned else modified,
@@ -250,6 +233,7 @@ class Importer:
                 replica=replica,
             )
         )
+        return committed, body.md5
 
     async def _must_request_kms(self, bucket: BucketRecord) -> bool:
         """Whether the bucket's default would give an SSE-KMS object to readers whom the source refuses."""
@@ -269,15 +253,3 @@ class Importer:
 
     def _add_finding(self, kind: str, item: Item, detail: str) -> None:
         self._report.add_finding(kind, item.bucket, item.key, detail)
-
-
-def is_same(row: ObjectRecord, item: Item, *, dated_upstream: bool = False) -> bool:
-    """Whether an item was already imported as this row: they have the same size, and the same ETag or time.
-
-    ``dated_upstream``: the row has the time of its import. Then an item without an ETag must not be newer.
-    """
-    if row.size != item.size:
-        return False
-    if dated_upstream and not item.etag:
-        return row.modified >= item.modified
-    return row.etag == item.etag or row.modified == max(item.modified, 0)

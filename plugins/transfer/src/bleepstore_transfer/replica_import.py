@@ -55,7 +55,7 @@ async def import_replicas(
 ) -> None:
     """Import the versions of another server as replicas.
 
-    Raises CommandFailed, and the errors of :meth:`Importer.import_item`.
+    Raises CommandFailed, and the errors that end an import.
     """
     source = VersionSource(Endpoint(options), place, options.into, report)
     importer = ReplicaImporter(services, source, report, options)

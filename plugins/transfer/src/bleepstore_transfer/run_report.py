@@ -12,6 +12,9 @@ from bleepstore.terminal import DONE, FOUND, Line, counted, print_error, printab
 
 from bleepstore_transfer.progress import MIB, Progress
 
+PLANNED = ("to create", "to import", "to delete", "to set")
+"""What a dry run counts. For ``--verify``, these are differences."""
+
 
 class ObjectFault(Exception):
     """One object cannot be read or written. Others may still work. The message has the reason."""
@@ -23,6 +26,12 @@ class ObjectFault(Exception):
         """
         super().__init__(text)
         self.answered = answered
+
+
+@dataclass(slots=True)
+class Tally:
+    objects: int = 0
+    size: int = 0
 
 
 @dataclass(slots=True)
@@ -38,6 +47,8 @@ class Report:
     omitted: int = 0
     """Settings of buckets that are not copied."""
     has_faulty_omission: bool = False
+    identical: Tally | None = None
+    """The objects that are the same as their source. ``None``: the command does not compare both sides."""
 
     @classmethod
     def silent(cls) -> Report:
@@ -50,6 +61,15 @@ class Report:
     def count_object(self) -> None:
         """Count an object that was checked."""
         self.progress.objects += 1
+
+    def promise_verdict(self) -> None:
+        """End the output with whether source and copy are identical. Each finding is a difference."""
+        self.identical = Tally()
+
+    def count_identical(self, size: int) -> None:
+        assert self.identical is not None
+        self.identical.objects += 1
+        self.identical.size += size
 
     def add_finding(self, kind: str, bucket: str, key: str, detail: str, **more: Any) -> None:
         """Print a finding. The exit code will be 1."""
@@ -96,9 +116,6 @@ class Report:
             name = f"{bucket}/{key}" if key else more.get("identity", bucket)
             self.line.say(f"{kind} {printable(name)}: {printable(detail)}")
 
-    def _findings(self) -> str:
-        return ", ".join(f"{number:,} {kind}" for kind, number in self.found.items())
-
     def __str__(self) -> str:
         """The summary."""
         moved = self.progress.moved
@@ -112,19 +129,41 @@ class Report:
             for kind, number in self.counts.items()
         ]
         omitted = f"{self.omitted:,} not copied" if self.omitted else ""
-        return f"{', '.join(done)}: {', '.join(filter(None, (self._findings(), omitted))) or 'clean'}"
+        return f"{', '.join(done)}: {', '.join(filter(None, (_listed(self.found), omitted))) or 'clean'}"
 
     def progress_line(self) -> str:
-        told = self._findings()
+        told = _listed(self.found)
         return f"{self.progress}" + (f": {told}" if told else "")
+
+    def _differences(self) -> dict[str, int]:
+        planned = {kind: self.counts[kind] for kind in PLANNED if kind in self.counts}
+        omitted = {"not copied": self.omitted} if self.has_faulty_omission else {}
+        return self.found | planned | omitted
+
+    def _verdict(self, identical: Tally) -> str:
+        if differences := self._differences():
+            return f"source and copy differ: {_listed(differences)}"
+        totals = f"{counted(identical.objects, 'object')}, {counted(identical.size, 'byte')}"
+        return f"source and copy are identical: {totals}"
 
     def finish(self, *, whole: bool = True, has_failed: bool = False) -> int:
         """Print the summary and return the exit code. ``whole``: the command was not interrupted."""
+        identical = self.identical if whole else None
         totals = {"objects": self.progress.objects, "bytes_read": self.progress.moved}
         if self.line is not None and self.json:
             omitted = {"not copied": self.omitted} if self.omitted else {}
             ended = totals | self.counts | self.found | omitted
+            if identical is not None:
+                ended["identical"] = not self._differences()
+                ended |= {"verified_objects": identical.objects, "verified_bytes": identical.size}
             self.line.say(json.dumps({"kind": "summary", **({} if whole else {"cut_off": True}), **ended}))
         elif self.line is not None:
             self.line.say(f"{str(self).removesuffix(': clean')}: failed" if has_failed else str(self))
-        return FOUND if self.found or self.has_faulty_omission else DONE
+            if identical is not None:
+                self.line.say(self._verdict(identical))
+        differs = identical is not None and self._differences()
+        return FOUND if self.found or self.has_faulty_omission or differs else DONE
+
+
+def _listed(counts: dict[str, int]) -> str:
+    return ", ".join(f"{number:,} {kind}" for kind, number in counts.items())

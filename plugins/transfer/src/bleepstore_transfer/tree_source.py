@@ -8,9 +8,11 @@ skipped, so nothing outside the directory is read. In an export, system files no
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import stat
 from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterator
+from functools import lru_cache
 from itertools import islice
 from pathlib import Path
 from typing import BinaryIO
@@ -22,12 +24,12 @@ from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.sqlite.system_files import is_desktop_file, is_system_entry, is_system_folder
 from bleepstore.storage.file_names import OURS, escape_reason, escapes, key_of
 from bleepstore.storage.guessed_types import guess_content_type
-from bleepstore.terminal import CommandFailed
+from bleepstore.terminal import CommandFailed, printable
 from bleepstore.upkeep.findings import INTO_HINT, is_selected, is_usable
 
 from bleepstore_transfer import tree_index
 from bleepstore_transfer.batched_calls import BatchedCalls
-from bleepstore_transfer.import_sources import PIECE, SMALL, Item, Opened, Source
+from bleepstore_transfer.import_sources import PIECE, SMALL, Item, Opened, Outdated, Source
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.store_folders import is_data_directory
 from bleepstore_transfer.tree_names import INDEX
@@ -35,6 +37,7 @@ from bleepstore_transfer.tree_names import INDEX
 LISTED = 256
 """How many files are listed by one call of a thread."""
 CHANGED = "the file changed during the import"
+MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
 def has_only_objects(root: Path) -> bool:
@@ -45,6 +48,7 @@ def has_only_objects(root: Path) -> bool:
 
 class TreeSource(Source):
     at_once = 128
+    is_folder = True
 
     def __init__(self, root: Path, into: str | None, report: Report) -> None:
         """Read from ``root``.
@@ -52,6 +56,8 @@ class TreeSource(Source):
         With ``into``, the whole directory becomes that bucket. Raises CommandFailed.
         """
         self._root = root
+        self._real_root = root.resolve()
+        self._mount_above = lru_cache(_mount_above)
         self._into = into
         self._report = report
         self._small = BatchedCalls(_read)
@@ -92,8 +98,43 @@ class TreeSource(Source):
             else:
                 pieces = _whole(await self._small(item))
         except OSError as error:
-            raise ObjectFault(f"{item.place}: {error.strerror or error}") from error
+            fault = Outdated if error.errno in MISSING else ObjectFault
+            raise fault(f"{item.place}: {error.strerror or error}") from error
         return item.described or Opened(attributes=_guessed(item.key), has_class=False), pieces
+
+    async def describe(self, item: Item) -> Opened | None:
+        return item.described
+
+    def origin_of(self, bucket: str) -> str:
+        return str(self._folder_of(bucket)) if self._into in (None, bucket) else ""
+
+    def _folder_of(self, bucket: str) -> Path:
+        return self._real_root if self._into is not None else self._real_root / bucket
+
+    def mount_of(self, bucket: str, key: str) -> str:
+        return self._mount_above(f"{self._folder_of(bucket)}/{key}".rpartition("/")[0])
+
+    async def find(self, bucket: str, key: str) -> Item | None:
+        return await asyncio.to_thread(self._find, bucket, key)
+
+    def _find(self, bucket: str, key: str) -> Item | None:
+        folder = self._folder_of(bucket)
+        is_path = {"", ".", ".."}.isdisjoint(key.split("/")) and "\0" not in key
+        for name in (*([key] if is_path else []), *escapes(key)):
+            place = folder / name
+            try:
+                status = place.lstat()
+                # Some file systems find a file under another case.
+                if stat.S_ISDIR(status.st_mode) or place.name not in os.listdir(place.parent):  # noqa: PTH208
+                    continue
+            except OSError as error:
+                if error.errno in MISSING:
+                    continue
+                raise ObjectFault(f"{place}: {error.strerror or error}") from error
+            if not stat.S_ISREG(status.st_mode) or _leads_outside(self._real_root, place):
+                raise ObjectFault(f"{place}: is not a regular file in {self._root}")
+            return _plain_item(bucket, key, str(place), status)
+        return None
 
     # --- the index --------------------------------------------------------------------------------------
 
@@ -145,6 +186,7 @@ class TreeSource(Source):
                     modified=entry.modified,
                     etag=entry.etag,
                     place=str(place),
+                    token=_token(status),
                     described=entry.opened,
                 )
 
@@ -214,27 +256,42 @@ class TreeSource(Source):
             return None
         try:
             status = entry.stat(follow_symlinks=False)
+        except FileNotFoundError:
+            return None  # it was just deleted
         except OSError as error:
             self._report.add_finding("unreadable", bucket, key, error.strerror or str(error))
             return None
-        size, modified = _state(status)
-        return Item(
-            bucket=bucket,
-            key=key,
-            size=size,
-            modified=modified,
-            etag="",
-            place=entry.path,
-            replaced=status.st_ctime_ns // 1_000_000,
-        )
+        return _plain_item(bucket, key, entry.path, status)
 
     def _scan(self, folder: Path) -> list[os.DirEntry[str]]:
         try:
             with os.scandir(folder) as entries:
                 return sorted(entries, key=lambda entry: entry.name)
+        except FileNotFoundError:
+            return []  # it was just deleted
         except OSError as error:
             self._report.add_finding("unreadable", str(folder), "", error.strerror or str(error))
             return []
+
+
+def _plain_item(bucket: str, key: str, place: str, status: os.stat_result) -> Item:
+    size, modified = _state(status)
+    return Item(
+        bucket=bucket, key=key, size=size, modified=modified, etag="", place=place, token=_token(status)
+    )
+
+
+def _token(status: os.stat_result) -> str:
+    # Tools can set the time of modification, but not that of the last change.
+    return f"{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}"
+
+
+def _mount_above(folder: str) -> str:
+    if "\0" in folder:
+        return ""
+    path = Path(os.path.normpath(folder))
+    mount = next(place for place in (path, *path.parents) if os.path.ismount(place))
+    return printable(str(mount))
 
 
 def _has_system_name(path: str) -> bool:
@@ -263,7 +320,7 @@ def _open(item: Item) -> BinaryIO:
     status = os.fstat(file.fileno())
     if not stat.S_ISREG(status.st_mode) or _state(status) != (item.size, item.modified):
         file.close()
-        raise ObjectFault(CHANGED)
+        raise Outdated(CHANGED)
     return file
 
 
@@ -278,7 +335,7 @@ def _read(item: Item) -> bytes:
         data = file.read(PIECE)
         after = os.fstat(file.fileno())
     if len(data) != item.size or after.st_mtime_ns != before.st_mtime_ns:
-        raise ObjectFault(CHANGED)
+        raise Outdated(CHANGED)
     return data
 
 
@@ -294,7 +351,7 @@ async def _pieces(file: BinaryIO, path: str) -> AsyncGenerator[bytes, None]:
             yield piece
         after = os.fstat(file.fileno())
         if (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns):
-            raise ObjectFault(CHANGED)
+            raise Outdated(CHANGED)
     except OSError as error:
         raise ObjectFault(f"{path}: {error.strerror or error}") from error
     finally:

@@ -6,7 +6,7 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ObjectRecord
+from bleepstore.metadata import BucketRecord, Checksum, ObjectRecord
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.server_body import RunningDigests
 from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
@@ -48,14 +48,29 @@ async def stored_pieces(
             yield piece
 
 
-async def verified(
-    services: Services, record: ObjectRecord, pieces: AsyncGenerator[bytes, None], report: Report
-) -> AsyncGenerator[bytes, None]:
-    """Yield all pieces, then raise VerificationFailed if they do not match ``record``."""
+def _whole_checksum(record: ObjectRecord) -> Checksum | None:
+    """The checksum, unless it is one of the parts, which cannot be compared with the bytes."""
     checksum = record.properties.attributes.checksum
-    if checksum is not None and checksum.type != FULL_OBJECT:
-        checksum = None  # a checksum of the parts cannot be compared with the bytes
-    digests = RunningDigests(None if checksum is None else checksum.algorithm)
+    return checksum if checksum is not None and checksum.type == FULL_OBJECT else None
+
+
+def digests_for(record: ObjectRecord) -> RunningDigests:
+    checksum = _whole_checksum(record)
+    return RunningDigests(None if checksum is None else checksum.algorithm)
+
+
+async def verified(
+    services: Services,
+    record: ObjectRecord,
+    pieces: AsyncGenerator[bytes, None],
+    report: Report,
+    digests: RunningDigests | None = None,
+) -> AsyncGenerator[bytes, None]:
+    """Yield all pieces, then raise VerificationFailed if they do not match ``record``.
+
+    A caller that needs the MD5 passes the result of :func:`digests_for`.
+    """
+    digests = digests or digests_for(record)
     damage = ""
     async with aclosing(pieces):
         try:
@@ -69,7 +84,7 @@ async def verified(
         raise VerificationFailed(damage)
     # The backends of third parties need not compare their tokens with the bytes.
     etag = comparable_etag(record) if cloud_of(services.storage) is None else verifiable_etag(record)
-    fault = digests.mismatch(record.size, etag, checksum) or damage
+    fault = digests.mismatch(record.size, etag, _whole_checksum(record)) or damage
     if fault:
         raise VerificationFailed(fault)
 

@@ -81,7 +81,7 @@ class BucketImport:
         """Whether all keys were listed, and none was postponed."""
 
     async def add_versions(self) -> None:
-        """Import the missing versions, in passes. Raises the errors of :meth:`Importer.import_item`."""
+        """Import the missing versions, in passes. Raises the errors that end an import."""
         self._active_rules = await self._state.active_rules()
         self._keeps_null = await self._state.may_suspend()
         try:

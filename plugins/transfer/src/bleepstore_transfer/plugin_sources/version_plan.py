@@ -11,7 +11,6 @@ from bleepstore.metadata import BucketRecord
 from bleepstore.metadata.replication import KeyHistory
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 
-from bleepstore_transfer.object_import import is_same
 from bleepstore_transfer.plugin_sources.source_items import VersionItem
 from bleepstore_transfer.replica_plan import DELETED, HERE, NEW, imported_id
 
@@ -70,7 +69,11 @@ async def decide(
         return decisions
 
     _, row = await services.metadata.object(bucket.name, first.key)
-    if row is not None and is_same(row, first):
+    if (
+        row is not None
+        and row.size == first.size
+        and (row.etag == first.etag or row.modified == first.modified)
+    ):
         return [Decision(HERE)]
     if row is None or overwrite:
         return [Decision(NEW)]

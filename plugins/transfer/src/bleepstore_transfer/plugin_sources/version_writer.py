@@ -14,7 +14,6 @@ from dataclasses import replace
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, Lock, ObjectProperties, Refused
 from bleepstore.metadata.commands import Condition, DeleteObject, LockVersion
-from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication import Replica
 from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
 from bleepstore.objects.server_body import RunningDigests
@@ -63,7 +62,7 @@ class VersionWriter(Importer):
     async def write(self, bucket: BucketRecord, item: VersionItem) -> bool:
         """Write a version or a delete marker.
 
-        Returns whether it was stored. Raises the errors of :meth:`Importer.import_item`.
+        Returns whether it was stored. Raises the errors that end an import.
         """
         services = self._services
         replica = None
@@ -166,9 +165,6 @@ class VersionWriter(Importer):
 
     def _keeps_age(self, bucket: BucketRecord, replica: Replica | None) -> bool:
         return True  # the whole store moves here, with its rules
-
-    def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
-        return lock if OBJECT_LOCK in bucket.documents else None
 
     def _add_finding(self, kind: str, item: Item, detail: str) -> None:
         report_version(self._report, kind, item, detail)

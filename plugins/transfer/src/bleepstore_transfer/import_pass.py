@@ -1,0 +1,230 @@
+"""Brings each listed object of a source into the store, and proves it with ``--verify``."""
+
+from __future__ import annotations
+
+import zlib
+from argparse import Namespace
+from collections.abc import Collection
+
+from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord, Lock, ObjectRecord
+from bleepstore.metadata.default_retention import OBJECT_LOCK
+from bleepstore.objects.current_rows import current_row
+from bleepstore.objects.store import CHANGED
+from bleepstore.upkeep.findings import is_reachable
+from bleepstore.upkeep.known_damage import KnownDamage
+
+from bleepstore_transfer.comparing import Comparer, seems_imported
+from bleepstore_transfer.copied_locks import NO_OBJECT_LOCK, add_lock, in_force, missing_lock
+from bleepstore_transfer.copy_records import Copy, CopyRecords, ListedKeys
+from bleepstore_transfer.import_sources import Item, Opened, Outdated, Source
+from bleepstore_transfer.object_import import Importer
+from bleepstore_transfer.run_report import ObjectFault, Report
+from bleepstore_transfer.verifying import VerificationFailed
+
+ATTEMPTS = 5
+"""How often an object is tried if it keeps changing."""
+KEEPS_CHANGING = "it changed each time it was read: run the import again when its writer has stopped"
+NOT_RETURNED = "the source lists this object, but does not return it under this key"
+
+
+class ImportPass(Importer):
+    _source: Source
+
+    def __init__(
+        self,
+        services: Services,
+        source: Source,
+        report: Report,
+        options: Namespace,
+        *,
+        with_own_rules: Collection[str],
+        records: CopyRecords,
+        listed: ListedKeys,
+    ) -> None:
+        super().__init__(services, source, report, options, with_own_rules)
+        self._records = records
+        self._listed = listed
+        self._comparer = Comparer(services, source, report, overwrite=self._overwrite)
+        self._damage = KnownDamage(services)
+
+    async def import_item(self, bucket: BucketRecord | None, item: Item) -> None:
+        """Copy an item if the store does not have it. Raises the errors that :meth:`_reporting` passes on.
+
+        ``bucket`` is ``None`` if a dry run has not created it.
+        """
+        if not self._listed.add(item):
+            return
+        self._report.progress.objects += 1
+        if not is_reachable(self._services.dialect, item.bucket, item.key, self._report):
+            return
+        if bucket is None:
+            self._report.count("to import")
+            return
+        with self._reporting(item):
+            await self._import_latest(bucket, item)
+
+    async def _import_latest(self, bucket: BucketRecord, item: Item) -> None:
+        """Import an item, or the state that the source has now if it has changed since it was listed."""
+        for _ in range(ATTEMPTS):
+            try:
+                return await self._import(bucket, item)
+            except Outdated as error:
+                cause = str(error)
+            latest = await self._source.find(item.bucket, item.key)
+            if latest is not None:
+                cause = cause if latest.token == item.token else KEEPS_CHANGING
+                item = latest
+            elif await self._source.is_listed(item):
+                cause = NOT_RETURNED
+            else:
+                self._listed.remove(item.bucket, item.key)
+                self._report.count("deleted during the import")
+                return None
+        if cause != KEEPS_CHANGING:
+            raise ObjectFault(cause)
+        self._add_finding("changing", item, cause)
+        return None
+
+    async def _import(self, bucket: BucketRecord, item: Item) -> None:
+        row = await present_row(self._services, bucket, item.key, asks_storage=self._verify)
+        if row is not None:
+            try:
+                difference = await self._keep_if_same(bucket, row, item)
+            except (VerificationFailed, *CHANGED) as error:
+                if not self._overwrite or self._dry_run:
+                    self._add_finding("damaged", item, f"{error}: --overwrite copies it again")
+                    return
+                self._report.add_note("replaced", item.bucket, item.key, f"the copy is damaged: {error}")
+            else:
+                if not difference:
+                    return
+                if not self._overwrite:
+                    self._add_finding("changed", item, f"{difference}: --overwrite replaces it")
+                    return
+        if not self._dry_run:
+            await self._copy_and_record(bucket, item)
+        elif self._verify:
+            text = "the store lacks this object" if row is None else "the store has a different object"
+            self._report.add_note("to import", item.bucket, item.key, text)
+        else:
+            self._report.count("to import")
+
+    async def _keep_if_same(self, bucket: BucketRecord, row: ObjectRecord, item: Item) -> str:
+        """Finish an item that the store already has. If it has another object, return the difference."""
+        known = self._records.get(item.bucket, item.key)
+        state = state_of(self._services, bucket, row)
+        opened = item.described
+        if known is not None and known.state == state and known.token == item.token != "":
+            copy = known
+        elif known is None and not self._verify and seems_imported(row, item, self._source):
+            # This is no proof, so it is not recorded.
+            copy = Copy(token="", md5="", state=state, is_complete=True)
+        else:
+            has_changed = known is not None and known.token != item.token
+            async with self._turn(item):
+                found = await self._comparer.compare(bucket, row, item, has_changed=has_changed)
+            if found.difference:
+                return found.difference
+            opened = found.opened
+            is_same_write = known is not None and known.state == state
+            earlier = known if known is not None and is_same_write else Copy("", "", state)
+            copy = earlier._replace(token=item.token, md5=found.md5, is_complete=True)
+
+        # A lock can change at the source without a trace in its listing.
+        if opened is None and (not copy.is_complete or await self._may_be_locked(bucket)):
+            opened = await self._source.describe(item)
+        await self._finish(bucket, row, item, opened, copy, known)
+        self._report.count("here already")
+        self._report.progress.spared += item.size
+        return ""
+
+    async def _may_be_locked(self, bucket: BucketRecord) -> bool:
+        has_locks = await self._source.has_unlisted_locks(bucket.name)
+        return OBJECT_LOCK in bucket.documents if has_locks is None else has_locks
+
+    async def _copy_and_record(self, bucket: BucketRecord, item: Item) -> None:
+        async with self._reading(item) as (opened, pieces):
+            committed, md5 = await self._put(bucket, item, opened, pieces, None)
+        _, row = await self._services.metadata.object(bucket.name, item.key)
+        if row is None or row.seq != committed.seq:
+            raise Outdated("a client of this store keeps replacing it")
+        self._report.count("imported")
+        copy = Copy(
+            token=item.token,
+            md5=md5,
+            state=state_of(self._services, bucket, row),
+            access=access_of(row),
+            mount=self._source.mount_of(item.bucket, item.key),
+            is_copied=True,
+            is_complete=opened.lock is None and not opened.omitted,
+        )
+        self._records.put(item.bucket, item.key, copy)
+        await self._finish(bucket, row, item, opened, copy, copy)
+
+    async def _finish(
+        self,
+        bucket: BucketRecord,
+        row: ObjectRecord,
+        item: Item,
+        opened: Opened | None,
+        copy: Copy,
+        recorded: Copy | None,
+    ) -> None:
+        """Verify a copy, add or report what it lacks, and update its record."""
+        if self._verify:
+            is_suspect = self._damage.exists and await self._damage.is_suspect(row)
+            if is_suspect or not copy.is_verified:
+                async with self._turn(item):
+                    await self._comparer.check_copy(bucket, row, copy.md5)
+                copy = copy._replace(is_verified=True)
+            self._report.count_identical(row.size)
+        if opened is not None:
+            lacking = [*opened.omitted, await self._copy_lock(bucket, row, opened.lock, copy)]
+            if any(lacking):
+                self._add_finding("incomplete", item, "; ".join(filter(None, lacking)))
+            copy = copy._replace(is_complete=not any(lacking))
+        if copy.token and copy != recorded:
+            self._records.put(item.bucket, item.key, copy)
+
+    async def _copy_lock(self, bucket: BucketRecord, row: ObjectRecord, lock: Lock | None, copy: Copy) -> str:
+        """Give a copy the lock of its source. If that is not possible, return the reason. Raises Refused."""
+        services = self._services
+        now = services.clock()
+        if lock is None or not in_force(lock, now):
+            return ""
+        if OBJECT_LOCK not in bucket.documents:
+            return NO_OBJECT_LOCK.format(in_force(lock, now))
+        existing = await services.metadata.lock(row) or Lock()
+        missing = missing_lock(lock, existing, now)
+        if missing == Lock():
+            return ""
+        # A retention cannot be undone, so an object or a lock that is the user's own needs their consent.
+        may_change = self._overwrite or (copy.is_copied and existing == Lock())
+        if self._dry_run or not may_change:
+            return f"it lacks the source's {in_force(missing, now)}: an import with --overwrite adds it"
+        await add_lock(services, row, missing)
+        self._report.count("locked")
+        return ""
+
+
+async def present_row(
+    services: Services, bucket: BucketRecord, key: str, *, asks_storage: bool
+) -> ObjectRecord | None:
+    """The row of an object. ``asks_storage``: check that no other program has changed it behind a gateway."""
+    objects = services.objects
+    row = await current_row(objects, bucket, key)
+    if asks_storage and row is not None and not objects._lists_cloud and await objects.is_stale(row):
+        return await objects.renew(bucket, row)
+    return row
+
+
+def state_of(services: Services, bucket: BucketRecord, row: ObjectRecord) -> str:
+    """A text that changes with each write of an object, also if the bucket or the store was recreated."""
+    if services.objects._lists_cloud:  # a served bucket drops its rows, and creates them again
+        return f"{bucket.created} {row.token} {row.size}"
+    return f"{bucket.created} {row.seq} {row.etag} {row.size} {row.modified}"
+
+
+def access_of(row: ObjectRecord) -> str:
+    return str(zlib.crc32(repr((row.properties.tags, row.properties.acl)).encode()))
