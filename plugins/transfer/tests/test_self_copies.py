@@ -66,7 +66,7 @@ def gateway(server, tmp_path):
         ({}, "{url} --into photos"),
         ({}, "{url} --settings"),
         ({}, "s3://"),
-        ({}, "{url}/music/ --into music-copy"),
+        ({}, "{url}/mus --into music-copy"),
         ({}, "{url} --prefix music/ --into music"),
         ({"prefix": "gateway"}, "{url}/gateway/ --into photos"),
         ({"prefix": "served", "as_bucket": "photos"}, "{url} --into photos"),
