@@ -46,7 +46,7 @@ def write_again(place, tree):
 
     async def write(services):
         if services.storage.capabilities.shared:
-            place.upstream.put(row.blob, b"mine")  # behind the gateway
+            place.upstream.put("docs", "gone", b"mine")  # behind the gateway
             return
         content = Content(size=row.size, blob=services.new_id(), data=row.data)
         fields = {"bucket": row.bucket, "key": row.key, "etag": row.etag, "properties": row.properties}
