@@ -98,7 +98,8 @@ def read_url(
     assert spec.url is not None
     if not spec.url.host:
         return spec, {spec.url.path: folder_in(url)}
-    if not re.fullmatch(r"[\w.-]+", host) or "?" in path:
+    is_system_container = scheme == "az" and host in ("$web", "$logs")
+    if not (is_system_container or re.fullmatch(r"[\w.-]+", host)) or "?" in path:
         raise ValueError(
             f"expected {scheme}://{spec.url.host.upper()}/PREFIX. The service endpoint and credentials are "
             "separate settings"

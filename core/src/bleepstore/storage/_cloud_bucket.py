@@ -14,7 +14,7 @@ from __future__ import annotations
 import contextlib
 from abc import abstractmethod
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeAlias, TypeVar
 from urllib.parse import urlsplit
 
 from bleepstore.storage._key_aliases import DOT_SEGMENTS, has_dot_segments
@@ -23,6 +23,9 @@ from bleepstore.storage.backend import AccessRefused, BlobMissing, StorageBacken
 from bleepstore.storage.cloud_backend import MARKER_VERSION, CloudBackend
 from bleepstore.storage.native import RESERVED, UpstreamObject
 from bleepstore.storage.threads import Calls
+
+if TYPE_CHECKING:
+    from bleepstore.storage._source_reader import SourceReader
 
 SERVED_VERSION = 2
 """The marker version of a served bucket. Its objects are not below ``BUCKET/``, as in version 1."""
@@ -122,6 +125,10 @@ class CloudBucket(CloudBackend):
 
     async def confirm_missing(self, name: str) -> None:
         """Raise StorageFault unless the service names the object as what :meth:`stat` did not find."""
+
+    def source_reader(self) -> SourceReader:
+        """The reader for an import from this bucket. An import from S3 does not use the backend."""
+        raise NotImplementedError
 
     def describe_listed(
         self, name: str, describe: Callable[[], UpstreamObject | None]

@@ -17,7 +17,7 @@ import contextlib
 import hashlib
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from azure.core.exceptions import ResourceNotFoundError
 from azure.storage.blob import (
@@ -57,6 +57,9 @@ from bleepstore_backend_azure.namespace import is_hierarchical
 from bleepstore_backend_azure.publishing import drop, is_dropped, remove
 from bleepstore_backend_azure.reading import AzureReader
 from bleepstore_backend_azure.staging import AzureBody
+
+if TYPE_CHECKING:
+    from bleepstore.storage._source_reader import SourceReader
 
 PAGE = 5000
 """Blobs per page of a listing: the maximum of the service."""
@@ -132,6 +135,11 @@ class AzureBackend(AzureContainer):
         if properties is None or self.is_directory_stub(name, properties.size, properties.metadata):
             return None
         return objects.describe(name, self.key_of(name), properties)
+
+    def source_reader(self) -> SourceReader:
+        from bleepstore_backend_azure.source_reader import AzureSourceReader
+
+        return AzureSourceReader(self)
 
     # --- writes -----------------------------------------------------------------------------------------
 

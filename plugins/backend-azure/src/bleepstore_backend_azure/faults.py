@@ -92,9 +92,9 @@ def faults(what: str) -> Iterator[None]:
     except StorageFault:
         raise
     except (OSError, HTTPError) as error:  # an error of the connection that the SDK does not translate
-        raise Unavailable(f"{what}: {error}") from error
+        raise Unavailable(f"{what}: {_QUERY.sub('', str(error))}") from error
     except Exception as error:  # the SDK cannot parse the response
-        raise BackendFailed(f"{what}: {error!r}") from error
+        raise BackendFailed(f"{what}: {_QUERY.sub('', repr(error))}") from error
 
 
 def kind(error: AzureError) -> type[StorageFault]:

@@ -16,6 +16,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from bleepstore.storage import (
     Blob,
@@ -43,6 +44,9 @@ from bleepstore_backend_gcp.multipart import GcpAssembly, GcpPart, GcpPartCopy, 
 from bleepstore_backend_gcp.publishing import Publication
 from bleepstore_backend_gcp.reading import GcpReader
 from bleepstore_backend_gcp.staging import GcpBody
+
+if TYPE_CHECKING:
+    from bleepstore.storage._source_reader import SourceReader
 
 log = logging.getLogger("bleepstore.gcp")
 
@@ -102,6 +106,11 @@ class GcpBackend(GcpBucket):
     def stat_blocking(self, name: str) -> UpstreamObject | None:
         existing = self.look(name)
         return objects.describe(name, self.key_of(name), existing) if existing is not None else None
+
+    def source_reader(self) -> SourceReader:
+        from bleepstore_backend_gcp.source_reader import GcpSourceReader
+
+        return GcpSourceReader(self)
 
     # --- writes -----------------------------------------------------------------------------------------
 

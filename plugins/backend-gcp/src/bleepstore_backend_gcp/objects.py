@@ -83,6 +83,11 @@ def headers_of(item: Object) -> dict[str, str]:
     return {header: value for header, value in headers.items() if value}
 
 
+def metadata_of(item: Object) -> dict[str, str]:
+    """The user metadata of an object, as the client sent it."""
+    return {field: value or "" for field, value in (item.metadata or {}).items() if field != ADDED_DIRECTIVE}
+
+
 def state_of(item: Object) -> str:
     """The token of an object."""
     return token_of(item.generation, item.metageneration)
@@ -112,9 +117,7 @@ def describe(name: str, place: tuple[str, str] | None, item: Object) -> Upstream
         etag=base64.b64decode(item.md5_hash).hex() if item.md5_hash else None,
         modified=int(created.timestamp() * 1000),
         headers=headers_of(item),
-        metadata={
-            field: value or "" for field, value in (item.metadata or {}).items() if field != ADDED_DIRECTIVE
-        },
+        metadata=metadata_of(item),
         encryption=encryption_of(item),
         first_token=token_of(item.generation, 1),
     )

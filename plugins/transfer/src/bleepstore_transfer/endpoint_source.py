@@ -32,7 +32,7 @@ from bleepstore_transfer.s3_endpoint import (
     is_opaque,
     whole_checksum,
 )
-from bleepstore_transfer.store_markers import PRIVATE_FOLDER, gateway_at
+from bleepstore_transfer.store_markers import PRIVATE_FOLDER, SKIPPED_FOLDER, gateway_at
 
 RETRIES = 3
 """How often the download of one object is continued after its connection broke."""
@@ -141,8 +141,7 @@ class EndpointSource(Source):
             self._is_gateway[prefix] = store_id is not None
             if store_id is not None:
                 folder = (prefix + PRIVATE_FOLDER).removeprefix(self._place.prefix)
-                text = "this folder has only the marker and the unfinished writes of a gateway"
-                self._report.add_note("skipped", bucket, folder, text, number=0)
+                self._report.add_note("skipped", bucket, folder, SKIPPED_FOLDER, number=0)
         if self._is_gateway[prefix]:
             self._report.count("skipped")
         return self._is_gateway[prefix]

@@ -174,6 +174,10 @@ class Source(ItemReader):
         """Whether only :meth:`describe` shows that a lock has changed. ``None``: the source does not say."""
         return False
 
+    async def close(self) -> None:
+        """End its threads and connections."""
+        return
+
     def mount_of(self, bucket: str, key: str) -> str:
         """The mount point above a file, even if that is missing. All files vanish if it is unmounted."""
         return ""

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import asyncio
 from argparse import ArgumentParser, Namespace
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, nullcontext, suppress
+from collections.abc import AsyncIterator, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext, suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -202,7 +202,8 @@ def _check_directory(options: Namespace) -> None:
     """Refuse a source in the place of the data directory: it would become one. Raises CommandFailed."""
     folder = Path(options.directory)
     if options.directory.startswith(SCHEMES):
-        raise CommandFailed(f"the data directory must come first: bleepstore import DIR {options.directory}")
+        url = options.directory.partition("?")[0]  # the query can have a signature
+        raise CommandFailed(f"the data directory must come first: bleepstore import DIR {url}")
     if _is_no_store(folder):
         if not is_plugin_source(options, folder):
             _check_tree(folder, "DIR")
@@ -248,10 +249,11 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         async with _settings(options, services, report):
             await import_replicas(options, _place(options), services, report)
     elif options.source is not None:
-        if gateway is not None:
-            await check_import(options, services, _source(options, Report.silent()))
-        async with _settings(options, services, report) as with_own_rules:
-            await copy_source(options, services, report, partial(_source, options), with_own_rules)
+        async with _sources(options) as new_source:
+            if gateway is not None:
+                await check_import(options, services, new_source(Report.silent()))
+            async with _settings(options, services, report) as with_own_rules:
+                await copy_source(options, services, report, new_source, with_own_rules)
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)
     elif options.into is not None:
@@ -268,8 +270,8 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
 
 async def _preview(options: Namespace, _: None, report: Report) -> None:
     """A dry run before the store exists: everything is to import."""
-    source = _source(options, report)
-    async with _settings(options, None, report):
+    async with _sources(options) as new_source, _settings(options, None, report):
+        source = new_source(report)
         await selected_buckets(options, source, report)
         async for _item in source.items(options.bucket, options.prefix):
             report.progress.objects += 1
@@ -282,6 +284,11 @@ async def _settings(options: Namespace, services: Services | None, report: Repor
 
     Yields the names of the buckets that get the lifecycle rules of their source.
     """
+    if options.source.startswith(CLOUD_SCHEMES):
+        yield set()
+        names = ["permissions", "bucket settings", "storage classes", "older versions"]
+        report.mention(names, "keep the source, or create them again, if you need them")
+        return
     if not _is_from_server(options) or _place(options).prefix:
         yield set()
         return
@@ -293,6 +300,19 @@ async def _settings(options: Namespace, services: Services | None, report: Repor
     yield settings.with_own_rules
     await settings.finish()
     report.mention(["users", "ACLs and annotations of objects"], "create them again if you need them")
+
+
+@asynccontextmanager
+async def _sources(options: Namespace) -> AsyncIterator[Callable[[Report], Source]]:
+    """Yield a function that opens SOURCE. All its results are closed at the end."""
+    async with AsyncExitStack() as stack:
+
+        def new_source(report: Report) -> Source:
+            source = _source(options, report)
+            stack.push_async_callback(source.close)
+            return source
+
+        yield new_source
 
 
 def _source(options: Namespace, report: Report) -> Source:

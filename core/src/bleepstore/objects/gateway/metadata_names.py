@@ -21,7 +21,7 @@ _IN_HEADER_NAMES = "!#$%&'*+^`|"
 def served_metadata(metadata: Mapping[str, str]) -> dict[str, str]:
     """User metadata with the names that clients see. Idempotent."""
     # Of names that differ only in case, the same one must win in any order.
-    return {_served_name(name): value for name, value in sorted(metadata.items())}
+    return {served_name(name): value for name, value in sorted(metadata.items())}
 
 
 async def metadata_of_copy(
@@ -38,9 +38,9 @@ async def metadata_of_copy(
         return metadata  # the copy will fail for this reason
     if served_metadata(metadata) == served_metadata(recorded):
         return upstream.metadata
-    originals = {_served_name(name): name for name in upstream.metadata}
+    originals = {served_name(name): name for name in upstream.metadata}
     return {originals.get(name, name): value for name, value in metadata.items()}
 
 
-def _served_name(name: str) -> str:
+def served_name(name: str) -> str:
     return quote(name, _IN_HEADER_NAMES, errors="replace").lower()

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import logging
 import re
+from collections.abc import Mapping
 from dataclasses import replace
 
 from bleepstore.metadata import Attributes, BucketRecord, Checksum, Encryption, ObjectRecord
@@ -43,7 +44,7 @@ from bleepstore.storage.watched import WatchedBackend
 
 MAX_ATTEMPTS = 5
 """The object may change this often while it is read to compute its MD5."""
-_CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
 log = logging.getLogger("bleepstore.objects")
 
@@ -148,13 +149,19 @@ async def adopt(
 
 def with_valid_headers(upstream: UpstreamObject) -> UpstreamObject:
     """Convert text that a reply could not carry. Google, for example, accepts any JSON string."""
+    return replace(
+        upstream, headers=valid_headers(upstream.headers), metadata=served_metadata(upstream.metadata)
+    )
+
+
+def valid_headers(given: Mapping[str, str]) -> dict[str, str]:
     headers = {}
-    for name, text in upstream.headers.items():
-        value = _CONTROL.sub(" ", text)
+    for name, text in given.items():
+        value = CONTROL.sub(" ", text)
         is_latin_1 = max(value, default="") <= "\xff"
         # A row has the bytes of a header as Latin-1.
         headers[name] = value if is_latin_1 else value.encode(errors="replace").decode("latin-1")
-    return replace(upstream, headers=headers, metadata=served_metadata(upstream.metadata))
+    return headers
 
 
 async def _row(
