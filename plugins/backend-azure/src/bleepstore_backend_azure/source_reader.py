@@ -6,13 +6,15 @@ business-critical blob data with immutable storage".
 
 from __future__ import annotations
 
+import base64
+import hashlib
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any, TypeVar
 
 from azure.core.exceptions import HttpResponseError
 from azure.storage.blob import BlobProperties
-from bleepstore.storage import Unavailable
+from bleepstore.storage import Damaged, Unavailable
 from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage._source_reader import (
     Gap,
@@ -25,7 +27,7 @@ from bleepstore.storage._source_reader import (
 )
 
 from bleepstore_backend_azure import names, objects
-from bleepstore_backend_azure.client import at, token_of
+from bleepstore_backend_azure.client import Retried, at, token_of
 from bleepstore_backend_azure.container import AzureContainer
 from bleepstore_backend_azure.encryption import SSE_KMS, encryption_of
 from bleepstore_backend_azure.faults import kind
@@ -113,8 +115,20 @@ class AzureSourceReader(SourceReader):
 
     def read_checked(self, name: str, token: str, start: int, length: int) -> bytes:
         client = self._backend.container.get_blob_client(name)
-        download = client.download_blob(start, length, validate_content=True, decompress=False, **at(token))
-        data: bytes = download.readall()
+        replies: list[Any] = []
+        # The SDK's own check, `validate_content`, returns no bytes unless it may decompress them.
+        data: bytes = client.download_blob(
+            start,
+            length,
+            decompress=False,
+            headers={"x-ms-range-get-content-md5": "true"},
+            raw_response_hook=replies.append,
+            retry_hook=Retried(),
+            **at(token),
+        ).readall()
+        md5 = base64.b64encode(hashlib.md5(data, usedforsecurity=False).digest()).decode()
+        if replies[-1].http_response.headers.get("content-md5") != md5:
+            raise Damaged("its bytes match neither its Content-MD5 nor the MD5 of the service's reply")
         return data
 
     def _describe(self, name: str, blob: BlobProperties, *, is_listed: bool) -> SourceObject:
