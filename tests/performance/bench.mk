@@ -11,8 +11,8 @@ IDLE_ENVIRONMENTS := $(foreach version,3.11 3.12 3.13 3.14 3.15,.tools/idle-memo
 BENCH_COMPARISONS := throughput sdk listing startup
 BENCH_PROGRAMS := $(BENCH_COMPARISONS) idle_memory scale restores backups encryption gateway gateway_memory folders \
 	cluster tests
-# These run only if ONLY names them. The manual has no tables of them.
-BENCH_UNPUBLISHED := latency multipart
+# These run only if ONLY names them. The manual has no generated tables of them.
+BENCH_UNPUBLISHED := latency multipart migration
 BENCH_SELECTED = $(or $(ONLY),$(if $(QUICK)$(PEERS),$(BENCH_COMPARISONS),$(BENCH_PROGRAMS)))
 
 # Only runs with the default options are published.
@@ -31,6 +31,7 @@ BENCH_gateway_memory = --size 64 --parts 8
 BENCH_folders = --files 2000 --large 16
 BENCH_cluster = --objects 24
 BENCH_tests = --tests 20
+BENCH_migration = --keys 2000
 BENCH_multipart = --size 128
 endif
 
@@ -51,6 +52,7 @@ BENCH_TOOLS_encryption := system-tools
 BENCH_TOOLS_gateway := system-tools $(BENCH_PEERS)/.installed
 BENCH_TOOLS_gateway_memory := $(VENV)/.tests $(EMULATORS)/azurite/.installed $(EMULATORS)/fake-gcs/.installed
 BENCH_TOOLS_folders := system-tools $(BENCH_PEERS)/.installed
+BENCH_TOOLS_migration := $(BENCH_PEERS)/.installed
 BENCH_TOOLS_cluster := $(BENCH_PEERS)/.installed
 BENCH_TOOLS_tests := $(VENV)/.tests $(EMULATORS)/moto/.installed
 

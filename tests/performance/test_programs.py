@@ -29,6 +29,7 @@ SHORT = {
     "encryption": ["--only", "GET 1 KB", "--old", "HEAD"],
     "gateway": ["--keys", "20"],
     "gateway_memory": ["--clouds", "aws(bleepstore)", "--size", "16", "--parts", "8"],
+    "migration": ["--keys", "120"],
     "folders": ["--files", "2000", "--large", "2"],
     "cluster": ["--servers", "cluster:3", "--objects", "6", "--seconds", "0.3"],
     "tests": ["--tests", "2"],
