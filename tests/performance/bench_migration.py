@@ -23,7 +23,9 @@ DELETED = 10
 
 def timed(words: Sequence[object], variables: Mapping[str, str]) -> float:
     began = time.perf_counter()
-    subprocess.run([*map(str, words)], check=True, stdout=subprocess.DEVNULL, env=environment() | {**variables})
+    subprocess.run(
+        [*map(str, words)], check=True, stdout=subprocess.DEVNULL, env=environment() | {**variables}
+    )
     return time.perf_counter() - began
 
 
@@ -64,7 +66,16 @@ def main() -> None:
         store = bench.bleepstores()[0]
 
         variables = source.aws_variables() | remote("OLD", source) | remote("NEW", store)
-        ours = [*command(), "import", store.data, f"s3://{BUCKET}", "--endpoint", source.url, "--into", "ours"]
+        ours = [
+            *command(),
+            "import",
+            store.data,
+            f"s3://{BUCKET}",
+            "--endpoint",
+            source.url,
+            "--into",
+            "ours",
+        ]
         rclone = [PROGRAMS / "rclone", "--config=", "--fast-list", "--use-server-modtime"]
         passes = {
             "bleepstore": [*ours, "--overwrite", "--delete", "--verify"],
@@ -76,7 +87,9 @@ def main() -> None:
         }
         for name, words in passes.items():
             bench.prepare_run()
-            bench.record("duration", f"first pass, {options.keys:,} objects", name, timed(words, variables), "s")
+            bench.record(
+                "duration", f"first pass, {options.keys:,} objects", name, timed(words, variables), "s"
+            )
         for round_ in bench.rounds():
             for _ in range(DELETED):
                 buckets.client(source).delete_object(Bucket=BUCKET, Key=keys.pop())

@@ -3,7 +3,7 @@
 from datetime import UTC
 
 import pytest
-from bleepstore_backend_aws.timestamps import parse_timestamp
+from bleepstore.storage._s3_timestamps import parse_timestamp
 from botocore import utils
 
 

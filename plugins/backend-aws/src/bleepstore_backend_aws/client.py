@@ -18,6 +18,7 @@ from bleepstore import __version__
 from bleepstore.storage import BackendFailed
 from bleepstore.storage._cloud_bucket import required
 from bleepstore.storage._s3_listings import drop_malformed_fields
+from bleepstore.storage._s3_timestamps import use_fast_parser
 from bleepstore.storage._stalls import measure_stalls
 from botocore.config import Config
 from botocore.credentials import RefreshableCredentials
@@ -28,7 +29,6 @@ from bleepstore_backend_aws.proxy_replies import detect_proxy_replies
 from bleepstore_backend_aws.settings import AwsBackupSettings, AwsSettings
 from bleepstore_backend_aws.shortcuts import use_shortcuts
 from bleepstore_backend_aws.signer import use_signer
-from bleepstore_backend_aws.timestamps import use_fast_parser
 
 SLOW_SECONDS = 60
 """Timeout in seconds of calls that process a whole large object."""

@@ -8,15 +8,16 @@ from __future__ import annotations
 
 import os
 import sqlite3
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from bleepstore.exchange import Services
+from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.terminal import CommandFailed, print_error
-
-from bleepstore_transfer.import_sources import Item
 
 FILE = "imports.db"
 BUSY_TIMEOUT = 60
@@ -26,7 +27,7 @@ PRAGMA journal_mode = WAL;
 PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS origins (id INTEGER PRIMARY KEY, source, bucket, UNIQUE (source, bucket));
 CREATE TABLE IF NOT EXISTS copies (
-    origin, key, token, md5, state, access, mount, is_copied, is_complete, is_verified,
+    origin, key, token, md5, state, write, mount, is_complete, is_verified,
     PRIMARY KEY (origin, key)
 ) WITHOUT ROWID;
 """
@@ -40,17 +41,29 @@ class Copy(NamedTuple):
     md5: str
     """The MD5 of the source's bytes. ``""`` if another digest has shown that they are the same."""
     state: str
-    """Identifies the write in the store."""
-    access: str = ""
-    """Identifies its tags and its ACL, which change without a write."""
+    """The result of :func:`state_of`."""
+    write: str = ""
+    """The result of :func:`write_of`, if an import wrote it. Other objects are never deleted."""
     mount: str = ""
     """See :meth:`Source.mount_of`."""
-    is_copied: bool = False
-    """Whether an import wrote it. Otherwise it was here already, and is never deleted."""
     is_complete: bool = False
     """Whether it has all metadata and locks of the source."""
     is_verified: bool = False
     """Whether its stored bytes were read and compared."""
+
+
+def state_of(services: Services, bucket: BucketRecord, stored: ObjectRecord | ObjectEntry) -> str:
+    """A text that changes with an object of the store, also if its bucket or the store was recreated."""
+    if services.objects._lists_cloud:  # a served bucket drops its rows, and creates them again
+        assert isinstance(stored, ObjectRecord)
+        return f"{bucket.created} {stored.token} {stored.size}"
+    return f"{bucket.created} {stored.etag} {stored.size} {stored.modified}"
+
+
+def write_of(services: Services, row: ObjectRecord) -> str:
+    """A text for the changes that no listing shows: a write of the same bytes, new tags or a new ACL."""
+    access = zlib.crc32(repr((row.properties.tags, row.properties.acl)).encode())
+    return f"{0 if services.objects._lists_cloud else row.seq} {access}"
 
 
 class CopyRecords:
@@ -79,13 +92,18 @@ class CopyRecords:
         found = self._db.execute(query, (self._id(bucket), key)).fetchone()
         return None if found is None else Copy(*found[2:])
 
+    def page(self, bucket: str, after: str, limit: int) -> dict[str, Copy]:
+        """The next records by key, in the order of a listing."""
+        query = "SELECT * FROM copies WHERE origin = ? AND key > ? ORDER BY key LIMIT ?"
+        return {row[1]: Copy(*row[2:]) for row in self._db.execute(query, (self._id(bucket), after, limit))}
+
     def put(self, bucket: str, key: str, copy: Copy) -> None:
         if self._dry_run:
             return
         if not self.has(bucket):
             self._db.execute("INSERT OR IGNORE INTO origins VALUES (NULL, ?, ?)", self._origin(bucket))
             self._id.cache_clear()
-        query = "REPLACE INTO copies VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
+        query = "REPLACE INTO copies VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
         self._db.execute(query, (self._id(bucket), key, *copy))
 
     def remove(self, bucket: str, key: str) -> None:
@@ -133,31 +151,3 @@ def _is_damaged(path: Path) -> bool:
             raise
         except sqlite3.DatabaseError:
             return True
-
-
-class ListedKeys:
-    """The keys that this pass has found at the source. They are in a temporary file if there are many."""
-
-    def __init__(self) -> None:
-        self._db = sqlite3.connect("")
-        self._db.execute(
-            "CREATE TABLE listed (bucket, key, token, PRIMARY KEY (bucket, key, token)) WITHOUT ROWID"
-        )
-
-    def add(self, item: Item) -> bool:
-        """Returns ``False`` if the listing has repeated the item."""
-        query = "INSERT OR IGNORE INTO listed VALUES (?, ?, ?)"
-        return self._db.execute(query, (item.bucket, item.key, item.token)).rowcount == 1
-
-    def remove(self, bucket: str, key: str) -> None:
-        self._db.execute("DELETE FROM listed WHERE bucket = ? AND key = ?", (bucket, key))
-
-    def has(self, bucket: str, key: str) -> bool:
-        query = "SELECT 1 FROM listed WHERE bucket = ? AND key = ?"
-        return self._db.execute(query, (bucket, key)).fetchone() is not None
-
-    def has_any(self, bucket: str) -> bool:
-        return self._db.execute("SELECT 1 FROM listed WHERE bucket = ?", (bucket,)).fetchone() is not None
-
-    def close(self) -> None:
-        self._db.close()

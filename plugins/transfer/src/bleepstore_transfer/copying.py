@@ -14,10 +14,11 @@ from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import all_buckets
 
 from bleepstore_transfer.command_runner import CircuitBreaker, counting
-from bleepstore_transfer.copy_records import ListedKeys, open_records
+from bleepstore_transfer.copy_records import open_records
 from bleepstore_transfer.extra_objects import ExtraObjects
 from bleepstore_transfer.import_pass import ImportPass
 from bleepstore_transfer.import_sources import Item, Source
+from bleepstore_transfer.listed_keys import ListedKeys
 from bleepstore_transfer.progress import MIB
 from bleepstore_transfer.run_report import Report
 
@@ -70,6 +71,9 @@ async def copy_source(
         importer = ImportPass(
             services, source, report, options, with_own_rules=with_own_rules, records=records, listed=listed
         )
+        for name in names:
+            if (bucket := await services.metadata.bucket(name)) is not None:
+                await importer.prepare(bucket, options.prefix)
         async with counting(report, sizes):
             await for_each(source.items(options.bucket, options.prefix), import_item, at_once=source.at_once)
         if not (options.verify or options.delete):

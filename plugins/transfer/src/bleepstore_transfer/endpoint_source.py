@@ -110,7 +110,7 @@ class EndpointSource(Source):
                     continue
                 if await self._skip_if_private(entry["Key"], bucket):
                     continue
-                if "Size" not in entry or "LastModified" not in entry:
+                if "Size" not in entry or not entry.get("LastModified"):
                     self._report.add_finding("unreadable", bucket, key, INCOMPLETE)
                     continue
                 yield _item(bucket, key, source_bucket, entry["Size"], entry)
@@ -165,7 +165,7 @@ class EndpointSource(Source):
             if error.code in ABSENT:
                 return None
             raise
-        if "ContentLength" not in head or "LastModified" not in head:
+        if "ContentLength" not in head or not head.get("LastModified"):
             raise ObjectFault("the source has sent no valid size or date")
         item = _item(bucket, key, source_bucket, head["ContentLength"], head)
         if (alias_reason(name) or has_odd_slashes(name)) and not await self.is_listed(item):
@@ -319,6 +319,8 @@ def _lock(answer: dict[str, Any]) -> Lock | None:
     mode = answer.get("ObjectLockMode")
     until = answer.get("ObjectLockRetainUntilDate")
     hold = True if answer.get("ObjectLockLegalHoldStatus") == "ON" else None
-    if mode in MODES and until is not None:
+    if mode in MODES:
+        if until is None:
+            raise ObjectFault("its retention has no valid date")
         return Lock(mode=mode, until=round(until.timestamp() * 1000), hold=hold)
     return Lock(hold=True) if hold else None

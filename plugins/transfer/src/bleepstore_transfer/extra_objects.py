@@ -20,9 +20,10 @@ from bleepstore.upkeep.store_listing import all_objects
 
 from bleepstore_transfer.command_runner import CircuitBreaker
 from bleepstore_transfer.copied_locks import in_force
-from bleepstore_transfer.copy_records import CopyRecords, ListedKeys
-from bleepstore_transfer.import_pass import access_of, present_row, state_of
+from bleepstore_transfer.copy_records import CopyRecords, state_of, write_of
+from bleepstore_transfer.import_pass import present_row
 from bleepstore_transfer.import_sources import Item, Source
+from bleepstore_transfer.listed_keys import ListedKeys
 from bleepstore_transfer.run_report import ObjectFault, Report
 
 ABSENT = "the source does not have it"
@@ -92,9 +93,9 @@ class ExtraObjects:
     async def _reason_to_keep(self, bucket: BucketRecord, row: ObjectRecord, is_source_empty: bool) -> str:
         services = self.services
         copy = self.records.get(bucket.name, row.key)
-        if copy is None or not copy.is_copied:
+        if copy is None or not copy.write:
             return "no recorded import has copied it from there"
-        if (copy.state, copy.access) != (state_of(services, bucket, row), access_of(row)):
+        if (copy.state, copy.write) != (state_of(services, bucket, row), write_of(services, row)):
             return "it was changed in this store"
         # A delete marker would be allowed, but would hide what the lock is meant to keep.
         if lock := in_force(await services.metadata.lock(row), services.clock()):

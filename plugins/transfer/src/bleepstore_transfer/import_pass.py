@@ -2,22 +2,24 @@
 
 from __future__ import annotations
 
-import zlib
 from argparse import Namespace
 from collections.abc import Collection
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Lock, ObjectRecord
+from bleepstore.metadata import BucketRecord, Lock, ObjectEntry, ObjectRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.store import CHANGED
 from bleepstore.upkeep.findings import is_reachable
 from bleepstore.upkeep.known_damage import KnownDamage
+from bleepstore.upkeep.store_listing import PAGE
+from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.comparing import Comparer, seems_imported
 from bleepstore_transfer.copied_locks import NO_OBJECT_LOCK, add_lock, in_force, missing_lock
-from bleepstore_transfer.copy_records import Copy, CopyRecords, ListedKeys
+from bleepstore_transfer.copy_records import Copy, CopyRecords, state_of, write_of
 from bleepstore_transfer.import_sources import Item, Opened, Outdated, Source
+from bleepstore_transfer.listed_keys import ListedKeys
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.verifying import VerificationFailed
@@ -48,6 +50,33 @@ class ImportPass(Importer):
         self._comparer = Comparer(services, source, report, overwrite=self._overwrite)
         self._damage = KnownDamage(services)
 
+    async def prepare(self, bucket: BucketRecord, prefix: str) -> None:
+        """Find the finished copies that the store still has. Reading each row would take longer than listing.
+
+        It is only a shortcut: :meth:`import_item` checks all other objects one by one.
+        """
+        services = self._services
+        may_be_stale = self._verify and (gateway_of(services) is not None or self._damage.exists)
+        if may_be_stale or services.objects._lists_cloud or not self._records.has(bucket.name):
+            return
+        if await self._may_be_locked(bucket):
+            return
+        after = prefix
+        while after.startswith(prefix) and (copies := self._records.page(bucket.name, after, PAGE)):
+            page = await services.metadata.list_objects(
+                bucket.id, prefix=prefix, delimiter="", after=after, limit=PAGE
+            )
+            tokens = {}
+            for entry in page.entries:
+                assert isinstance(entry, ObjectEntry)
+                copy = copies.get(entry.key)
+                if copy is None or copy.state != state_of(services, bucket, entry):
+                    continue
+                if copy.token and copy.is_complete and (copy.is_verified or not self._verify):
+                    tokens[entry.key] = copy.token
+            self._listed.settle(bucket.name, tokens)
+            after = next(reversed(copies))
+
     async def import_item(self, bucket: BucketRecord | None, item: Item) -> None:
         """Copy an item if the store does not have it. Raises the errors that :meth:`_reporting` passes on.
 
@@ -60,6 +89,12 @@ class ImportPass(Importer):
             return
         if bucket is None:
             self._report.count("to import")
+            return
+        described = item.described
+        if (described is None or _is_plain(described)) and self._listed.is_settled(item):
+            self._count_here(item)
+            if self._verify:
+                self._report.count_identical(item.size)
             return
         with self._reporting(item):
             await self._import_latest(bucket, item)
@@ -135,9 +170,12 @@ class ImportPass(Importer):
         if opened is None and (not copy.is_complete or await self._may_be_locked(bucket)):
             opened = await self._source.describe(item)
         await self._finish(bucket, row, item, opened, copy, known)
+        self._count_here(item)
+        return ""
+
+    def _count_here(self, item: Item) -> None:
         self._report.count("here already")
         self._report.progress.spared += item.size
-        return ""
 
     async def _may_be_locked(self, bucket: BucketRecord) -> bool:
         has_locks = await self._source.has_unlisted_locks(bucket.name)
@@ -154,10 +192,9 @@ class ImportPass(Importer):
             token=item.token,
             md5=md5,
             state=state_of(self._services, bucket, row),
-            access=access_of(row),
+            write=write_of(self._services, row),
             mount=self._source.mount_of(item.bucket, item.key),
-            is_copied=True,
-            is_complete=opened.lock is None and not opened.omitted,
+            is_complete=_is_plain(opened),
         )
         self._records.put(item.bucket, item.key, copy)
         await self._finish(bucket, row, item, opened, copy, copy)
@@ -200,12 +237,17 @@ class ImportPass(Importer):
         if missing == Lock():
             return ""
         # A retention cannot be undone, so an object or a lock that is the user's own needs their consent.
-        may_change = self._overwrite or (copy.is_copied and existing == Lock())
+        may_change = self._overwrite or (copy.write and existing == Lock())
         if self._dry_run or not may_change:
             return f"it lacks the source's {in_force(missing, now)}: an import with --overwrite adds it"
         await add_lock(services, row, missing)
         self._report.count("locked")
         return ""
+
+
+def _is_plain(opened: Opened) -> bool:
+    """Whether a copy has nothing that it could lack."""
+    return opened.lock is None and not opened.omitted
 
 
 async def present_row(
@@ -217,14 +259,3 @@ async def present_row(
     if asks_storage and row is not None and not objects._lists_cloud and await objects.is_stale(row):
         return await objects.renew(bucket, row)
     return row
-
-
-def state_of(services: Services, bucket: BucketRecord, row: ObjectRecord) -> str:
-    """A text that changes with each write of an object, also if the bucket or the store was recreated."""
-    if services.objects._lists_cloud:  # a served bucket drops its rows, and creates them again
-        return f"{bucket.created} {row.token} {row.size}"
-    return f"{bucket.created} {row.seq} {row.etag} {row.size} {row.modified}"
-
-
-def access_of(row: ObjectRecord) -> str:
-    return str(zlib.crc32(repr((row.properties.tags, row.properties.acl)).encode()))

@@ -327,7 +327,7 @@ def _source(options: Namespace, report: Report) -> Source:
 
     place = _place(options)
     kind = VersionSource if options.replica else EndpointSource
-    return kind(s3_endpoint.Endpoint(options), place, options.into, report)
+    return kind(s3_endpoint.endpoint_of(options), place, options.into, report)
 
 
 def _place(options: Namespace) -> s3_endpoint.BucketPrefix:

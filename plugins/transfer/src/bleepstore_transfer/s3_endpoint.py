@@ -12,11 +12,12 @@ import logging
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from bleepstore.metadata import Checksum
 from bleepstore.objects.checksums import FULL_OBJECT, HEADERS
 from bleepstore.storage._s3_listings import drop_malformed_fields
+from bleepstore.storage._s3_timestamps import use_fast_parser
 from bleepstore.terminal import CommandFailed
 from bleepstore.user_input.bucket_addresses import SCHEME as SCHEME
 from bleepstore.user_input.bucket_addresses import split_address
@@ -128,6 +129,7 @@ class Endpoint:
         except (BotoCoreError, ValueError) as error:
             raise CommandFailed(_one_line(error)) from error
         drop_malformed_fields(self.client)
+        use_fast_parser(self.client)
 
     async def call(self, operation: Callable[..., T], **arguments: Any) -> T:
         """Run an operation of boto3 in a thread. Raises Failed."""
@@ -146,6 +148,13 @@ class Endpoint:
             ) from error
         except ValueError as error:
             raise Failed(f"the reply is malformed: {_one_line(error)}", "Malformed") from error
+
+
+def endpoint_of(options: Namespace) -> Endpoint:
+    """The one client of a command, because each takes long to create. Raises CommandFailed."""
+    if "client" not in options:
+        options.client = Endpoint(options)
+    return cast("Endpoint", options.client)
 
 
 def _one_line(error: Exception) -> str:

@@ -38,7 +38,7 @@ from bleepstore_transfer.bucket_settings import (
 )
 from bleepstore_transfer.published_objects import could_publish_earlier_copies, objects_at_risk
 from bleepstore_transfer.run_report import Report
-from bleepstore_transfer.s3_endpoint import AT_ONCE, Endpoint, Failed
+from bleepstore_transfer.s3_endpoint import AT_ONCE, Failed, endpoint_of
 from bleepstore_transfer.source_dialects import Translator, dialect_of_server, report_differences
 
 LOCK_ALONE = (
@@ -57,7 +57,7 @@ class SettingsImport:
         self._options = options
         self._services = services
         self._report = report
-        self._endpoint = Endpoint(options)
+        self._endpoint = endpoint_of(options)
         self._source = SettingsSource(self._endpoint)
         self._store = StoreSettings(services, report)
         self._later: list[tuple[str, Setting, Translation]] = []

@@ -1,4 +1,4 @@
-"""Parses the dates in responses. The SDK uses dateutil, which is slow because it guesses the format."""
+"""Parses the dates in responses for botocore, which uses dateutil, which is slow because it guesses the format."""
 
 from __future__ import annotations
 
@@ -7,8 +7,6 @@ import re
 from datetime import datetime
 from email.utils import parsedate_to_datetime
 from typing import Any
-
-from botocore import utils
 
 _HEADER_DATE = re.compile(r"[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} 2\d{3} \d\d:\d\d:\d\d GMT")
 _LISTING_DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{3})?Z")
@@ -28,6 +26,8 @@ def parse_timestamp(value: str | float) -> datetime | None:
             return parsedate_to_datetime(value)
         if isinstance(value, str) and _LISTING_DATE.fullmatch(value):
             return datetime.fromisoformat(value)
+    from botocore import utils  # only the users of this module depend on it
+
     try:
         parsed: datetime = utils.parse_timestamp(value)
     except (ValueError, OverflowError, RuntimeError):
