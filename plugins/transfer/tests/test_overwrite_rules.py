@@ -2,21 +2,18 @@
 
 from dataclasses import replace
 from types import SimpleNamespace
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock
 
 import pytest
-from bleepstore.metadata import ObjectProperties
 from bleepstore.metadata.replication import KnownVersion
 from bleepstore_transfer.import_sources import Item
-from bleepstore_transfer.plugin_sources.version_plan import CHANGED, decide
+from bleepstore_transfer.plugin_sources.version_plan import CHANGED, VersionPlan
 from bleepstore_transfer.replica_plan import DELETED, HERE, NEW, NO_HISTORY
 
 pytestmark = pytest.mark.anyio
 ETAG = "a" * 32
 OTHER = "b" * 32
-ROW = SimpleNamespace(
-    key="key", size=10, etag=ETAG, modified=5999, properties=ObjectProperties(owner="o"), encryption=None
-)
+ROW = SimpleNamespace(size=10, etag=ETAG)
 
 
 def item(size=10, etag=ETAG, modified=5999, version=None):
@@ -25,16 +22,28 @@ def item(size=10, etag=ETAG, modified=5999, version=None):
     )
 
 
+async def compare(row, item):
+    return "" if (row.size, row.etag) == (item.size, item.etag) else "different"
+
+
+async def decide(metadata, items, *, overwrite=False, documents=()):
+    objects = SimpleNamespace(metadata=metadata, _lists_cloud=False)
+    plan = VersionPlan(
+        services=SimpleNamespace(metadata=metadata, objects=objects),
+        bucket=SimpleNamespace(id=1, name="bucket", documents=documents),
+        compare=compare,
+        overwrite=overwrite,
+        keeps_null=True,
+    )
+    return [decision.kind for decision in await plan.decide(items)]
+
+
 async def decisions(items, *, overwrite, row=None, history=None):
     """Without a history, the bucket has no versioning."""
     metadata = AsyncMock()
     metadata.object.return_value = (None, row)
     metadata.replication.key_history.return_value = history
-    bucket = SimpleNamespace(id=1, name="bucket", documents={"versioning": b"Enabled"} if history else {})
-    decided = await decide(
-        SimpleNamespace(metadata=metadata), bucket, items, overwrite=overwrite, keeps_null=True
-    )
-    return [decision.kind for decision in decided]
+    return await decide(metadata, items, overwrite=overwrite, documents=["versioning"] if history else [])
 
 
 @pytest.mark.parametrize(
@@ -53,7 +62,8 @@ async def test_import_of_a_volume_replaces_an_object_only_with_overwrite(
     [
         ((None, 1, ETAG, False), [item()], [HERE], [HERE]),
         ((None, 5999, OTHER, False), [item()], [CHANGED], [NEW]),
-        ((None, 5999, OTHER, False), [item(etag="")], [HERE], [HERE]),
+        (("id", 5999, OTHER, False), [item(version="id")], [CHANGED], [CHANGED]),
+        (("id", 5999, "", False), [item(version="id")], [CHANGED], [CHANGED]),
         ((None, 1, OTHER, False), [item(), item(version="new")], [CHANGED, NEW], [CHANGED, NEW]),
         ((None, 5999, OTHER, False), [replace(item(etag=""), marker=True)], [CHANGED], [NEW]),
         (("id", 5999, ETAG, False), [item()], [HERE], [HERE]),
@@ -67,8 +77,9 @@ async def test_import_of_a_volume_replaces_or_hides_a_version_only_with_overwrit
 ):
     versions = {1: KnownVersion("oldest", 0, "", is_replica=True), 2: KnownVersion(*stored)}
     history = NO_HISTORY._replace(versions=versions, deleted=frozenset({"gone"}))
-    assert await decisions(items, history=history, overwrite=False) == by_default
-    assert await decisions(items, history=history, overwrite=True) == with_overwrite
+    row = SimpleNamespace(size=10, etag=versions[2].etag)
+    assert await decisions(items, row=row, history=history, overwrite=False) == by_default
+    assert await decisions(items, row=row, history=history, overwrite=True) == with_overwrite
 
 
 @pytest.mark.parametrize("items", [[item(version="id")], [item(), item(version="id")]])
@@ -76,17 +87,11 @@ async def test_versions_are_compared_by_id_even_before_the_bucket_has_versioning
     metadata = AsyncMock()
     metadata.object.return_value = (None, ROW)
     metadata.replication.key_history.return_value = NO_HISTORY
-    decided = await decide(
-        Mock(metadata=metadata), Mock(documents={}), items, overwrite=False, keeps_null=True
-    )
-    assert [decision.kind for decision in decided] == [NEW] * len(items)
+    assert await decide(metadata, items) == [NEW] * len(items)
 
 
 async def test_store_without_version_ids_compares_the_latest_object():
     metadata = AsyncMock(replication=None)
     metadata.object.return_value = (None, ROW)
     items = [item(size=11, version="id")]
-    decided = await decide(
-        Mock(metadata=metadata), Mock(documents={}), items, overwrite=False, keeps_null=True
-    )
-    assert [decision.kind for decision in decided] == [CHANGED]
+    assert await decide(metadata, items) == [CHANGED]

@@ -195,9 +195,8 @@ def test_second_import_sets_a_removed_policy_or_lifecycle_only_with_overwrite(tm
     rule = b"<Rule><Status>Enabled</Status><Filter/><Expiration><Days>3</Days></Expiration></Rule>"
     lifecycle = b"<LifecycleConfiguration>%s</LifecycleConfiguration>" % rule
     settings = bucket_metadata("app", PolicyConfigJSON=public("app"), LifecycleConfigXML=lifecycle)
-    write(volume / ".minio.sys/format.json", b'{"version":"1","format":"fs","fs":{"version":"2"}}')
+    small_volume(volume)
     write(volume / ".minio.sys/buckets/app/.metadata.bin", settings)
-    (volume / "app").mkdir()
     server = ServerProcess(tmp_path / "server")
     Command(server, "import", then=[volume]).finish()
     try:
@@ -216,6 +215,52 @@ def test_second_import_sets_a_removed_policy_or_lifecycle_only_with_overwrite(tm
             assert s3.ask("GET", "/app?policy").status == 200
     finally:
         server.kill()
+
+
+def small_volume(root: Path) -> Path:
+    write(root / ".minio.sys/format.json", b'{"version":"1","format":"fs","fs":{"version":"2"}}')
+    add(root, "app/kept", b"kept", {"etag": md5(b"kept")})
+    return root
+
+
+def test_overwrite_and_verify_find_each_change_that_keeps_size_and_date(tmp_path):
+    volume = small_volume(tmp_path / "volume")
+    server = ServerProcess(tmp_path / "server")
+
+    def put(key, data, meta):
+        add(volume, f"app/{key}", data, meta)
+        os.utime(volume / "app" / key, (1_600_000_000, 1_600_000_000))
+
+    def run_import(*options, status=0):
+        return Command(server, "import", then=[volume, *options]).finish(status)
+
+    for key in ("rewritten", "edited", "retyped", "gone"):
+        put(key, b"old", {"etag": md5(b"old")})
+    run_import()
+    put("rewritten", b"new", {"etag": md5(b"new")})
+    put("edited", b"new", {"etag": md5(b"old")})
+    put("retyped", b"old", {"etag": md5(b"old"), "content-type": "a/b"})
+    (volume / "app/gone").unlink()
+    assert "changed app/rewritten" in run_import(status=1)
+
+    output = run_import("--verify", status=1)
+    assert "extra app/gone" in output
+    assert output.endswith("source and copy differ: 3 changed, 1 extra\n")
+
+    put("gone", b"old", {"etag": md5(b"old")})
+    assert "3 imported" in run_import("--overwrite", "--verify", status=1)  # for the new ETag
+    assert run_import("--verify").endswith("identical: 5 objects, 16 bytes\n")
+
+
+def test_excess_metadata_is_left_out_and_named_by_every_run(tmp_path):
+    volume = small_volume(tmp_path / "volume")
+    add(volume, "app/large", b"data", {"X-Amz-Meta-Long": "x" * 3000, "X-Amz-Meta-Color": "blue"})
+    server = ServerProcess(tmp_path / "server")
+    for counted in ("2 imported", "2 here already"):
+        output = Command(server, "import", then=[volume]).finish(1)
+        assert "incomplete app/large" in output
+        assert "not copied: long" in output
+        assert counted in output
 
 
 @pytest.mark.full

@@ -179,7 +179,9 @@ def test_ten_thousand_objects_read_the_same_and_need_no_more_memory(volume, serv
 
 def test_import_into_running_server_leaves_volume_unchanged_and_second_run_changes_nothing(volume, server):
     before = files(volume.path)
-    assert run_import(server.start(), volume.path, "--verify").endswith(": clean\n")
+    *_, summary, verdict = run_import(server.start(), volume.path, "--verify").splitlines()
+    assert summary.endswith(": clean")
+    assert verdict.startswith("source and copy are identical")
     volume.assert_served_by(server, was_running=True)
     with clients(server) as s3:
         assert s3.attempt("PUT", "/empty/too-large", bytes(2000)).code == "QuotaExceeded"
@@ -293,6 +295,47 @@ def test_null_version_with_a_new_id_gets_its_legal_hold(volume, server):
     run_import(server, *arguments, prelude=WITH_LEGAL_HOLDS)
 
     assert server.s3.head_object(Bucket="versioned", Key="null-only")["ObjectLockLegalHoldStatus"] == "ON"
+
+
+def test_lock_reaches_a_copy_whose_etag_is_hidden_and_stays_released_until_overwrite(
+    volume, server, tmp_path
+):
+    server.settings = {"encryption": {"root_key_file": str(key_file(tmp_path / "key"))}}
+    s3 = server.start().s3
+    s3.create_bucket(Bucket="locked")
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "aws:kms"}}
+    s3.put_bucket_encryption(Bucket="locked", ServerSideEncryptionConfiguration={"Rules": [rule]})
+    arguments = (volume.path, "--bucket", "locked", "--prefix", "0", "--verify")
+    key = {"Bucket": "locked", "Key": "0"}
+    run_import(server, *arguments, prelude=WITH_LEGAL_HOLDS)
+    assert s3.head_object(**key)["ObjectLockLegalHoldStatus"] == "ON"
+
+    s3.put_object_legal_hold(**key, LegalHold={"Status": "OFF"})
+    assert "incomplete locked/0" in run_import(server, *arguments, status=1, prelude=WITH_LEGAL_HOLDS)
+    run_import(server, *arguments, "--overwrite", prelude=WITH_LEGAL_HOLDS)
+    assert s3.head_object(**key)["ObjectLockLegalHoldStatus"] == "ON"
+
+
+def test_verify_names_versions_that_were_deleted_hidden_or_added_here(volume, server):
+    arguments = (volume.path, "--bucket", "versioned", "--verify")
+    s3 = server.start().s3
+    run_import(server, *arguments)
+    oldest = volume.objects["versioned/null-between"][-1]["VersionId"]
+    s3.delete_object(Bucket="versioned", Key="null-between", VersionId=oldest)
+    s3.delete_object(Bucket="versioned", Key="null-only")
+    for key in ("null-first", "null-marker", "own"):
+        s3.put_object(Bucket="versioned", Key=key, Body=b"x")
+
+    output = run_import(server, *arguments, status=1)
+
+    assert set(re.findall(r"^(.+) versioned/(\S+): ", output, re.MULTILINE)) == {
+        ("deleted here", "null-between"),
+        ("changed", "null-only"),
+        ("changed", "null-first"),
+        ("extra", "null-marker"),
+        ("extra", "own"),
+    }
+    assert output.splitlines()[-1].startswith("source and copy differ")
 
 
 def test_damaged_files_are_named_and_no_older_version_becomes_current(volume, server, tmp_path):
@@ -452,10 +495,10 @@ def test_gateway_gets_the_current_versions_and_names_the_rest(volume, server, tm
         server.environ = aws.KEYS
         output = run_import(server, volume.path, status=1, prelude=WITH_KEYS)
         assert "not copied versioned: older versions" in output
-        assert "lose retention and legal hold" in output
-        assert (
-            " imported" not in run_import(server, volume.path, status=1, prelude=WITH_KEYS).splitlines()[-1]
-        )
+        assert "incomplete locked/parts" in output
+        summary = run_import(server, volume.path, status=1, prelude=WITH_KEYS).splitlines()[-1]
+        assert " imported" not in summary
+        assert " incomplete" in summary
         with clients(server) as s3:
             served = read_objects(s3)
 

@@ -125,11 +125,60 @@ def test_locks_are_kept_only_in_a_bucket_with_object_lock(move):
         "ObjectLockLegalHoldStatus": "ON",
     }
     put(move.old, bucket, "key", b"1", **lock)
-    assert move.run(bucket) == {"bytes_read": 1, "without locks": 1, "imported": 1, "not copied": 1}
+    assert move.run(bucket, status=1) == {"bytes_read": 1, "incomplete": 1, "imported": 1, "not copied": 1}
+    assert move.run(bucket, status=1)["incomplete"] == 1
+    enabled = {"ObjectLockEnabled": "Enabled"}
+    move.new.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration=enabled)
+    assert move.run(bucket) == {"bytes_read": 0, "locked": 1, "here already": 1}
     locked = versioned_bucket(move.new, ObjectLockEnabledForBucket=True)
     assert move.run(bucket, "--into", locked) == {"bytes_read": 1, "imported": 1}
-    reply = move.new.head_object(Bucket=locked, Key="key")
-    assert {name: reply[name] for name in lock} == lock
+    for name in (bucket, locked):
+        reply = move.new.head_object(Bucket=name, Key="key")
+        assert {field: reply[field] for field in lock} == lock
+
+    later = lock["ObjectLockRetainUntilDate"] + timedelta(days=1)
+    retention = {"Mode": "COMPLIANCE", "RetainUntilDate": later}
+    move.old.put_object_retention(Bucket=bucket, Key="key", Retention=retention)
+    assert move.run(bucket)["locked"] == 1
+    assert move.new.head_object(Bucket=bucket, Key="key")["ObjectLockRetainUntilDate"] == later
+
+
+def test_omitted_metadata_is_reported_by_every_run(move):
+    bucket = versioned_bucket(move.old)
+    put(move.old, bucket, "key", b"1")
+
+    def with_long_metadata(request):
+        code, headers, body = request.forward()
+        request.answer(code, {**dict(headers), "x-amz-meta-long": "x" * 3000}, body)
+
+    for method, counted in (("GET", "imported"), ("HEAD", "here already")):
+        move.faults.arm(with_long_metadata, method=method, target=f"{bucket}/key")
+        summary = move.run(bucket, "--endpoint", move.faults.endpoint, status=1)
+        assert summary[counted] == 1
+        assert summary["incomplete"] == 1
+
+
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [("delete", "deleted during the import"), ("replace", "imported"), ("hide", "unreadable")],
+)
+def test_version_that_changes_after_the_listing_is_unreadable_only_if_still_listed(move, change, expected):
+    bucket = f"changing-{change}"
+    move.old.create_bucket(Bucket=bucket)
+    put(move.old, bucket, "key", b"1")
+
+    def changed(request):
+        if change == "hide":
+            return request.answer(404, {}, b"<Error><Code>NoSuchVersion</Code></Error>")
+        if change == "delete":
+            move.old.delete_object(Bucket=bucket, Key="key")
+        else:
+            put(move.old, bucket, "key", b"2")
+        return request.answer(*request.forward())
+
+    move.faults.arm(changed, method="GET", target=f"{bucket}/key")
+    summary = move.run(bucket, "--endpoint", move.faults.endpoint, status=int(change == "hide"))
+    assert summary.keys() == {"bytes_read", expected}
 
 
 def test_bucket_without_versioning_is_refused(move):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import NamedTuple
 
@@ -12,7 +11,7 @@ from bleepstore.metadata import BucketRecord, ObjectRecord
 from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.server_body import MD5, RunningDigests
 
-from bleepstore_transfer.import_sources import Item, Opened, Source
+from bleepstore_transfer.import_sources import Item, ItemReader, Opened, Source
 from bleepstore_transfer.run_report import Report
 from bleepstore_transfer.verifying import (
     VerificationFailed,
@@ -23,6 +22,7 @@ from bleepstore_transfer.verifying import (
 )
 
 OTHER_BYTES = "the store has a different object with this key"
+OTHER_VERSION = "the store has this version with different data"
 OTHER_METADATA = "the store has this object with different headers, metadata or tags"
 
 
@@ -39,11 +39,56 @@ def seems_imported(row: ObjectRecord, item: Item, source: Source) -> bool:
     return has_same_etag and row.size == item.size and row.modified == max(item.modified, 0)
 
 
-class Comparer:
-    def __init__(self, services: Services, source: Source, report: Report, *, overwrite: bool) -> None:
+class ByteComparer:
+    def __init__(self, services: Services, source: ItemReader, report: Report) -> None:
         self._services = services
         self._source = source
         self._report = report
+
+    async def has_same_bytes(self, bucket: BucketRecord, row: ObjectRecord, item: Item, etag: str) -> bool:
+        """Compare by size and ETag, and read each side that has no MD5.
+
+        ``etag``: that of the item, or ``""`` if it is not reliable. Raises as :meth:`Comparer.compare` does.
+        """
+        if row.size != item.size:
+            return False
+        if etag and etag == row.etag:
+            return True
+        md5 = etag if MD5.fullmatch(etag) else await self._md5_of_source(item)
+        return md5 == await self._md5_of_row(bucket, row)
+
+    async def check_copy(self, bucket: BucketRecord, row: ObjectRecord, md5: str) -> None:
+        """Read a copy, and compare it with its row and the source's MD5. Raises VerificationFailed."""
+        found = await self._md5_of_copy(bucket, row)
+        if md5 and found != md5:
+            raise VerificationFailed(f"the data has the MD5 {found}, and the source has {md5}")
+
+    async def _md5_of_source(self, item: Item) -> str:
+        _, pieces = await self._source.open(item)
+        digests = RunningDigests()
+        async with aclosing(pieces):
+            async for piece in pieces:
+                self._report.progress.moved += len(piece)
+                await digests.update(piece)
+        return digests.md5
+
+    async def _md5_of_row(self, bucket: BucketRecord, row: ObjectRecord) -> str:
+        etag = verifiable_etag(row)
+        return etag if MD5.fullmatch(etag) else await self._md5_of_copy(bucket, row)
+
+    async def _md5_of_copy(self, bucket: BucketRecord, row: ObjectRecord) -> str:
+        services = self._services
+        digests = digests_for(row)
+        async for _ in verified(services, row, stored_pieces(services, bucket, row), self._report, digests):
+            pass
+        return digests.md5
+
+
+class Comparer(ByteComparer):
+    _source: Source
+
+    def __init__(self, services: Services, source: Source, report: Report, *, overwrite: bool) -> None:
+        super().__init__(services, source, report)
         self._overwrite = overwrite
 
     async def compare(
@@ -59,7 +104,7 @@ class Comparer:
         has_same_digest = None if opened is None else _has_same_digest(row, opened)
         if has_same_digest is False:
             return Comparison(OTHER_BYTES)
-        if opened is not None and not _has_same_metadata(row, opened):
+        if opened is not None and not has_same_metadata(row, opened):
             return Comparison(OTHER_METADATA if has_same_digest else OTHER_BYTES)
 
         # A program can change a blob of Azure or the file of an export, and leave its old digest.
@@ -68,33 +113,9 @@ class Comparer:
         if has_changed and self._overwrite and not (has_same_digest or self._source.is_folder):
             return Comparison(OTHER_BYTES)  # a copy costs the same download as a comparison
 
-        _, pieces = await self._source.open(item)
-        md5 = await self._md5_of_source(pieces)
-        here = verifiable_etag(row)
-        if not MD5.fullmatch(here):
-            here = await self._md5_of_copy(bucket, row)
+        md5 = await self._md5_of_source(item)
+        here = await self._md5_of_row(bucket, row)
         return Comparison("" if md5 == here else OTHER_BYTES, md5, opened)
-
-    async def check_copy(self, bucket: BucketRecord, row: ObjectRecord, md5: str) -> None:
-        """Read a copy, and compare it with its row and the source's MD5. Raises as :meth:`compare` does."""
-        found = await self._md5_of_copy(bucket, row)
-        if md5 and found != md5:
-            raise VerificationFailed(f"the data has the MD5 {found}, and the source has {md5}")
-
-    async def _md5_of_source(self, pieces: AsyncGenerator[bytes, None]) -> str:
-        digests = RunningDigests()
-        async with aclosing(pieces):
-            async for piece in pieces:
-                self._report.progress.moved += len(piece)
-                await digests.update(piece)
-        return digests.md5
-
-    async def _md5_of_copy(self, bucket: BucketRecord, row: ObjectRecord) -> str:
-        services = self._services
-        digests = digests_for(row)
-        async for _ in verified(services, row, stored_pieces(services, bucket, row), self._report, digests):
-            pass
-        return digests.md5
 
 
 def _has_same_digest(row: ObjectRecord, opened: Opened) -> bool | None:
@@ -108,7 +129,7 @@ def _has_same_digest(row: ObjectRecord, opened: Opened) -> bool | None:
     return here.value == there.value
 
 
-def _has_same_metadata(row: ObjectRecord, opened: Opened) -> bool:
+def has_same_metadata(row: ObjectRecord, opened: Opened) -> bool:
     here = row.properties.attributes
     return (
         {"content-type": DEFAULT_CONTENT_TYPE, **here.headers} == opened.attributes.headers

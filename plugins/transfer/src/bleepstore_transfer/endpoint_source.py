@@ -13,6 +13,7 @@ from bleepstore.http.object_headers import decode_metadata_value, stored_encodin
 from bleepstore.metadata import Lock
 from bleepstore.metadata.default_retention import MODES
 from bleepstore.metadata.encryption import DSSE_KMS, SSE_KMS
+from bleepstore.metadata.version_ids import NULL_VERSION
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.s3.tags import object_tags
 from bleepstore.storage._key_aliases import alias_reason, has_odd_slashes, is_aws
@@ -38,7 +39,8 @@ RETRIES = 3
 """How often the download of one object is continued after its connection broke."""
 INCOMPLETE = "its entry in the listing has no valid size or date"
 ABSENT = ("404", "NoSuchKey", "NotFound", "NoSuchBucket")
-OUTDATED = ("404", "NoSuchKey", "NoSuchVersion", "412", "PreconditionFailed")
+OUTDATED = ("404", "NoSuchKey", "NoSuchVersion", "405", "MethodNotAllowed", "412", "PreconditionFailed")
+"""405 is the reply if a delete marker has replaced the version ``null``."""
 DENIED = ("403", "AccessDenied")
 _ETAG = re.compile(r"[0-9a-f]{32}(-[1-9][0-9]{0,4})?")
 
@@ -215,7 +217,8 @@ class EndpointSource(Source):
             if error.code in OUTDATED:
                 raise Outdated(str(error)) from error
             raise
-        if item.etag and answer.get("ETag", item.etag).strip('"') != item.etag and item.version is None:
+        is_replaceable = item.version in (None, NULL_VERSION)
+        if item.etag and answer.get("ETag", item.etag).strip('"') != item.etag and is_replaceable:
             if "Body" in answer:
                 answer["Body"].close()
             raise Outdated("the source has sent another object than it has listed")  # it ignores If-Match

@@ -6,7 +6,7 @@ from argparse import Namespace
 from collections.abc import Collection
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Lock, ObjectEntry, ObjectRecord
+from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.store import CHANGED
@@ -16,7 +16,6 @@ from bleepstore.upkeep.store_listing import PAGE
 from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.comparing import Comparer, seems_imported
-from bleepstore_transfer.copied_locks import NO_OBJECT_LOCK, add_lock, in_force, missing_lock
 from bleepstore_transfer.copy_records import Copy, CopyRecords, state_of, write_of
 from bleepstore_transfer.import_sources import Item, Opened, Outdated, Source
 from bleepstore_transfer.listed_keys import ListedKeys
@@ -217,32 +216,11 @@ class ImportPass(Importer):
                 copy = copy._replace(is_verified=True)
             self._report.count_identical(row.size)
         if opened is not None:
-            lacking = [*opened.omitted, await self._copy_lock(bucket, row, opened.lock, copy)]
-            if any(lacking):
-                self._add_finding("incomplete", item, "; ".join(filter(None, lacking)))
-            copy = copy._replace(is_complete=not any(lacking))
+            lock_problem = await self._copy_lock(bucket, row, opened.lock, is_copied=bool(copy.write))
+            is_complete = self._check_complete(item, *opened.omitted, lock_problem)
+            copy = copy._replace(is_complete=is_complete)
         if copy.token and copy != recorded:
             self._records.put(item.bucket, item.key, copy)
-
-    async def _copy_lock(self, bucket: BucketRecord, row: ObjectRecord, lock: Lock | None, copy: Copy) -> str:
-        """Give a copy the lock of its source. If that is not possible, return the reason. Raises Refused."""
-        services = self._services
-        now = services.clock()
-        if lock is None or not in_force(lock, now):
-            return ""
-        if OBJECT_LOCK not in bucket.documents:
-            return NO_OBJECT_LOCK.format(in_force(lock, now))
-        existing = await services.metadata.lock(row) or Lock()
-        missing = missing_lock(lock, existing, now)
-        if missing == Lock():
-            return ""
-        # A retention cannot be undone, so an object or a lock that is the user's own needs their consent.
-        may_change = self._overwrite or (copy.write and existing == Lock())
-        if self._dry_run or not may_change:
-            return f"it lacks the source's {in_force(missing, now)}: an import with --overwrite adds it"
-        await add_lock(services, row, missing)
-        self._report.count("locked")
-        return ""
 
 
 def _is_plain(opened: Opened) -> bool:

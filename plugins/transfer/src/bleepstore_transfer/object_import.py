@@ -29,6 +29,7 @@ from bleepstore.metadata import (
     Lock,
     MetadataBusy,
     ObjectProperties,
+    ObjectRecord,
     Reason,
     Refused,
 )
@@ -46,6 +47,7 @@ from bleepstore.s3.other_servers.replica_protocol import MULTIPART_ETAG
 from bleepstore.storage import OutOfSpace, StorageFault, Unavailable, Unsupported
 
 from bleepstore_transfer.command_runner import CircuitBreaker
+from bleepstore_transfer.copied_locks import NO_OBJECT_LOCK, add_lock, in_force, missing_lock
 from bleepstore_transfer.import_sources import SMALL, Item, ItemReader, Opened
 from bleepstore_transfer.progress import Progress
 from bleepstore_transfer.run_report import ObjectFault, Report
@@ -123,11 +125,11 @@ class Importer:
         return False
 
     @contextmanager
-    def _reporting(self, item: Item) -> Iterator[None]:
+    def _reporting(self, item: Item, *, is_probe: bool = True) -> Iterator[None]:
         """Report the errors that concern only this item.
 
         Others end the import: OutOfSpace, MetadataUnavailable, MetadataFull, and CommandFailed if the source
-        or the storage backend is down.
+        or the storage backend is down. ``is_probe``: a success shows that both of them respond.
         """
         try:
             yield
@@ -151,8 +153,9 @@ class Importer:
         except Refused as refused:
             self._refused(item, refused)
         else:
-            self._backend.succeeded()
-            self._outside.succeeded()
+            if is_probe:
+                self._backend.succeeded()
+                self._outside.succeeded()
 
     def _refused(self, item: Item, refused: Refused) -> None:
         if refused.reason is Reason.IF_NONE_MATCH:  # it is in the cloud, and had no row yet
@@ -164,7 +167,40 @@ class Importer:
         else:
             self._add_finding("refused", item, refused.reason.value)
 
-    def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
+    def _check_complete(self, item: Item, *lacking: str) -> bool:
+        """Return whether a copy lacks nothing, and otherwise report it. Empty clauses are ignored."""
+        if any(lacking):
+            self._add_finding("incomplete", item, "; ".join(filter(None, lacking)))
+        return not any(lacking)
+
+    async def _copy_lock(
+        self, bucket: BucketRecord, row: ObjectRecord, lock: Lock | None, *, is_copied: bool = True
+    ) -> str:
+        """Give a copy the lock of its source. If that is not possible, return the reason. Raises Refused."""
+        services = self._services
+        now = services.clock()
+        if lock is None or not in_force(lock, now):
+            return ""
+        if OBJECT_LOCK not in bucket.documents:
+            return NO_OBJECT_LOCK.format(in_force(lock, now))
+        existing = await services.metadata.lock(row) or Lock()
+        missing = missing_lock(lock, existing, now)
+        if missing == Lock():
+            return ""
+        # A retention cannot be undone, so an object or a lock that is the user's own needs their consent.
+        may_change = self._overwrite or (is_copied and self._may_strengthen(existing, missing))
+        if self._dry_run or not may_change:
+            option = "without --dry-run" if may_change else "with --overwrite"
+            return f"it lacks the source's {in_force(missing, now)}: an import {option} adds it"
+        await add_lock(services, row, missing)
+        self._report.count("locked")
+        return ""
+
+    def _may_strengthen(self, existing: Lock, missing: Lock) -> bool:
+        """Whether the lock of a copy may be changed without ``--overwrite``."""
+        return existing == Lock()
+
+    def _kept_lock(self, bucket: BucketRecord, lock: Lock | None) -> Lock | None:
         return lock if OBJECT_LOCK in bucket.documents else None
 
     def _keeps_age(self, bucket: BucketRecord, replica: Replica | None) -> bool:
@@ -226,7 +262,7 @@ class Importer:
                     owner=bucket.owner,
                     tags=opened.tags,
                     attributes=attributes,
-                    lock=self._kept_lock(bucket, item, opened.lock),
+                    lock=self._kept_lock(bucket, opened.lock),
                 ),
                 condition=self._condition(bucket, replica),
                 modified=modified if versioned else None,

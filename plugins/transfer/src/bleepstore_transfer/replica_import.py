@@ -12,9 +12,8 @@ from collections.abc import AsyncIterator, Sequence
 from time import monotonic
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Lock, Refused
+from bleepstore.metadata import BucketRecord, Lock, ObjectRecord, Refused
 from bleepstore.metadata.commands import DeleteObject, PutBucketDocument
-from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.metadata.replication import IMPORTED, KeyHistory, Replica
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.terminal import CommandFailed
@@ -24,12 +23,15 @@ from bleepstore.upkeep.parallel_work import for_each
 
 from bleepstore_transfer import replica_plan
 from bleepstore_transfer.command_runner import counting
-from bleepstore_transfer.import_sources import Item
+from bleepstore_transfer.comparing import OTHER_VERSION, ByteComparer
+from bleepstore_transfer.copied_locks import in_force
+from bleepstore_transfer.copy_records import Copy, CopyRecords, open_records
+from bleepstore_transfer.import_pass import ATTEMPTS, KEEPS_CHANGING, NOT_RETURNED
+from bleepstore_transfer.import_sources import Item, Opened, Outdated
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.replica_plan import NEW, NO_HISTORY, SUPERSEDED, Step
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.s3_endpoint import BucketPrefix, Endpoint
-from bleepstore_transfer.verifying import verify_stored
 from bleepstore_transfer.version_source import VersionSource
 
 ENABLED = b"Enabled"
@@ -40,6 +42,7 @@ POSTPONED = (
     "this server has not replicated all its own versions of the key yet: "
     "import again when `bleepstore replication status` shows none"
 )
+INCOMPLETE_COPY = Copy(token="", md5="", state="", is_complete=False)
 
 
 def check_store(services: Services) -> None:
@@ -58,23 +61,26 @@ async def import_replicas(
     Raises CommandFailed, and the errors that end an import.
     """
     source = VersionSource(Endpoint(options), place, options.into, report)
-    importer = ReplicaImporter(services, source, report, options)
     names = [name async for name in source.buckets(options.bucket)]
     for name in names:  # before anything is changed
         await _check_versioning(services, await services.metadata.bucket(name))
-    if not options.prefix:
-        for name in names:
-            await importer.bucket(name)
 
     async def sizes(silent: Report) -> AsyncIterator[int]:
         counted = VersionSource(Endpoint(options), place, options.into, silent)
         async for item in counted.items(options.bucket, options.prefix):
             yield item.size * (2 if options.verify else 1)
 
-    async with counting(report, sizes):
-        await for_each(
-            source.histories(options.bucket, options.prefix), importer.import_key, at_once=source.at_once
-        )
+    def origin_of(bucket: str) -> str:
+        return f"versions of {source.origin_of(bucket)}"  # --delete must not take them for its copies
+
+    with open_records(services.directory, origin_of, dry_run=options.dry_run) as records:
+        importer = ReplicaImporter(services, source, report, options, records)
+        if not options.prefix:
+            for name in names:
+                await importer.bucket(name)
+        async with counting(report, sizes):
+            histories = source.histories(options.bucket, options.prefix)
+            await for_each(histories, importer.import_key, at_once=source.at_once)
 
 
 async def _check_versioning(services: Services, bucket: BucketRecord | None) -> None:
@@ -88,11 +94,19 @@ async def _check_versioning(services: Services, bucket: BucketRecord | None) -> 
 class ReplicaImporter(Importer):
     _source: VersionSource
 
-    def __init__(self, services: Services, source: VersionSource, report: Report, options: Namespace) -> None:
+    def __init__(
+        self,
+        services: Services,
+        source: VersionSource,
+        report: Report,
+        options: Namespace,
+        records: CopyRecords,
+    ) -> None:
         super().__init__(services, source, report, options)
         self._buckets: dict[str, BucketRecord | None] = {}
-        self._unlocked: set[str] = set()
-        """The buckets that were reported because they cannot keep locks."""
+        self._comparer = ByteComparer(services, source, report)
+        self._incomplete = records
+        """The versions whose copies may lack something. Their listing does not show that to a later run."""
         self._timeout = SEND_TIMEOUT
 
     async def bucket(self, name: str) -> BucketRecord | None:
@@ -124,28 +138,110 @@ class ReplicaImporter(Importer):
         if not is_reachable(self._services.dialect, items[0].bucket, items[0].key, report):
             return
         try:
-            steps = await self._plan(bucket, items)
+            await self._import_latest(bucket, items)
         except ObjectFault as error:
             if not error.answered:
                 self._outside.failed(error)
-            self._add_finding("unreadable", items[0], str(error))
-            return
+            report.add_finding("unreadable", items[0].bucket, items[0].key, str(error))
+
+    async def _import_latest(self, bucket: BucketRecord | None, items: Sequence[Item]) -> None:
+        """Import the versions of a key, and list them again if the source deletes or replaces one."""
+        first = items[0]
+        done: set[Item] = set()
+        for _ in range(ATTEMPTS + len(items)):
+            if not items or await self._import_versions(bucket, items, done):
+                return
+            # New ids are left to the next run, so that a busy key does not hold up this one.
+            ids = {item.version for item in items}
+            latest = [item for item in await self._source.history_of(first) if item.version in ids]
+            unfinished = {item.version for item in items if item not in done}
+            if deleted := unfinished - {item.version for item in latest}:
+                self._report.count("deleted during the import", len(deleted))
+            items = latest
+        self._report.add_finding("changing", first.bucket, first.key, KEEPS_CHANGING)
+
+    async def _import_versions(
+        self, bucket: BucketRecord | None, items: Sequence[Item], done: set[Item]
+    ) -> bool:
+        """Import the items that are not ``done``, and add them to it. Returns false if one is outdated."""
+        try:
+            steps = await self._plan(bucket, items)
+        except Outdated:
+            if set(items) <= set(await self._source.history_of(items[0])):
+                raise
+            return False
         if steps is None:
-            self._add_finding("postponed", items[0], POSTPONED)
+            self._report.add_finding("postponed", items[0].bucket, items[0].key, POSTPONED)
+            return True
+        for step in steps:
+            if step.item in done:
+                continue
+            with self._reporting(step.item, is_probe=step.kind == NEW or self._verify):
+                try:
+                    await self._carry_out(bucket, step)
+                except Outdated as error:
+                    if step.item not in await self._source.history_of(step.item):
+                        return False
+                    raise ObjectFault(f"{NOT_RETURNED}: {error}") from error
+            done.add(step.item)
+        return True
+
+    async def _carry_out(self, bucket: BucketRecord | None, step: Step) -> None:
+        item, kind, replica, existing = step
+        report = self._report
+        if kind == SUPERSEDED:
+            text = "a delete marker is skipped because the source has a newer version from this store"
+            report.add_note(kind, item.bucket, item.key, text)
+        elif replica is None or bucket is None or self._dry_run:
+            if bucket is not None and existing is not None and await self._must_describe(item):
+                await self._finish(bucket, item, existing, await self._source.describe(item))
+            report.count(kind)
+            report.progress.spared += item.size
+        elif item.marker:
+            await self._add_marker(bucket, item, replica)
+        else:
+            await self._add_version(bucket, item, replica)
+
+    async def _must_describe(self, item: Item) -> bool:
+        """Whether a version that the store already has needs a request to the source."""
+        if item.marker:
+            return False
+        if self._verify or self._incomplete.get(item.bucket, _record_key(item)) is not None:
+            return True
+        return await self._source.has_unlisted_locks(item.bucket) is not False
+
+    async def _add_version(self, bucket: BucketRecord, item: Item, replica: Replica) -> None:
+        async with self._reading(item) as (opened, pieces):
+            may_be_incomplete = opened.omitted or in_force(opened.lock, self._services.clock())
+            if may_be_incomplete:  # record it first, because the import may be killed
+                self._incomplete.put(item.bucket, _record_key(item), INCOMPLETE_COPY)
+            await self._store(bucket, item, opened, pieces, replica)
+        self._report.count("imported")
+        if may_be_incomplete or self._verify:
+            await self._finish(bucket, item, replica.version, opened)
+
+    async def _finish(self, bucket: BucketRecord, item: Item, version: str, opened: Opened) -> None:
+        """Verify the copy of a version, and add or report what it lacks."""
+        _, row = await self._services.metadata.object(bucket.name, item.key, version)
+        if row is None:  # a client has just deleted it
             return
-        for item, kind, replica, existing in steps:
-            if kind == SUPERSEDED:
-                text = "a delete marker is skipped because the source has a newer version from this store"
-                report.add_note(kind, item.bucket, item.key, text)
-            elif replica is None or bucket is None or self._dry_run:
-                report.count(kind)
-                report.progress.spared += item.size
-            elif item.marker:
-                await self._add_marker(bucket, item, replica)
-            elif await self._copy(bucket, item, replica):
-                await self._verify_version(bucket, item, replica.version)
-            if bucket is not None and existing is not None:
-                await self._verify_version(bucket, item, existing)
+        if self._verify and not await self._is_identical(bucket, row, item, opened):
+            self._add_finding("changed", item, OTHER_VERSION)
+            return
+        is_complete = self._check_complete(
+            item, *opened.omitted, await self._copy_lock(bucket, row, opened.lock)
+        )
+        if not is_complete:
+            self._incomplete.put(item.bucket, _record_key(item), INCOMPLETE_COPY)
+        elif not self._dry_run:
+            self._incomplete.remove(item.bucket, _record_key(item))
+
+    async def _is_identical(
+        self, bucket: BucketRecord, row: ObjectRecord, item: Item, opened: Opened
+    ) -> bool:
+        async with self._turn(item):
+            await self._comparer.check_copy(bucket, row, "")
+            return await self._comparer.has_same_bytes(bucket, row, item, opened.etag)
 
     async def _plan(self, bucket: BucketRecord | None, items: Sequence[Item]) -> list[Step] | None:
         """Plan the steps for the versions of a key.
@@ -187,15 +283,12 @@ class ReplicaImporter(Importer):
         else:
             self._report.count("imported")
 
-    async def _verify_version(self, bucket: BucketRecord, item: Item, version: str) -> None:
-        if self._verify and not item.marker:
-            await verify_stored(self._services, bucket, item.key, self._report, version)
+    def _may_strengthen(self, existing: Lock, missing: Lock) -> bool:
+        return True  # a replica follows its original, and --overwrite is not available
 
-    def _kept_lock(self, bucket: BucketRecord, item: Item, lock: Lock | None) -> Lock | None:
-        if OBJECT_LOCK in bucket.documents:
-            return lock
-        if lock is not None and bucket.name not in self._unlocked:
-            self._unlocked.add(bucket.name)
-            text = "the destination bucket has no object lock, so its versions lose retention and legal hold"
-            self._report.add_note("without locks", bucket.name, "", text)
-        return None
+    def _add_finding(self, kind: str, item: Item, detail: str) -> None:
+        self._report.add_version_finding(kind, item.bucket, item.key, item.version, detail)
+
+
+def _record_key(item: Item) -> str:
+    return f"{replica_plan.imported_id(item)} {item.key}"

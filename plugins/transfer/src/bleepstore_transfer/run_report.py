@@ -76,6 +76,13 @@ class Report:
         self.found[kind] = self.found.get(kind, 0) + 1
         self._print(kind, bucket, key, detail, more)
 
+    def add_version_finding(self, kind: str, bucket: str, key: str, version: str | None, detail: str) -> None:
+        """Print a finding that names the version, if it has an id."""
+        if version is None:
+            self.add_finding(kind, bucket, key, detail)
+        else:
+            self.add_finding(kind, bucket, key, f"version {version}: {detail}", version=version)
+
     def add_note(
         self, kind: str, bucket: str, key: str, detail: str, *, number: int = 1, **more: Any
     ) -> None:

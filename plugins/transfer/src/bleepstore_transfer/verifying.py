@@ -101,11 +101,9 @@ async def fault_of(
     return None
 
 
-async def verify_stored(
-    services: Services, bucket: BucketRecord, key: str, report: Report, version: str | None = None
-) -> None:
+async def verify_stored(services: Services, bucket: BucketRecord, key: str, report: Report) -> None:
     """Read an object of the store, and report if it is damaged or unreadable."""
-    _, record = await services.metadata.object(bucket.name, key, version)
+    _, record = await services.metadata.object(bucket.name, key)
     if record is None:
         return
     try:

@@ -13,6 +13,7 @@ from bleepstore.upkeep.findings import is_usable
 
 from bleepstore_transfer.endpoint_source import INCOMPLETE, EndpointSource
 from bleepstore_transfer.import_sources import Item, Opened
+from bleepstore_transfer.run_report import ObjectFault
 from bleepstore_transfer.s3_endpoint import Failed
 
 _ELEMENT = re.compile(rb"<(Version|DeleteMarker)[\s>]")
@@ -35,9 +36,17 @@ class VersionSource(EndpointSource):
         if history:
             yield history
 
+    async def history_of(self, item: Item) -> list[Item]:
+        """List the versions of an item's key again. Raises ObjectFault."""
+        name = self._place.prefix + item.key
+        async for listed, entries in self._keys(item.place, name):
+            if listed == name:
+                return _items(item.bucket, item.key, item.place, entries)
+        return []
+
     async def original(self, item: Item) -> str | None:
         """The version id that replication has put into the metadata of a copy. Raises ObjectFault."""
-        answer = await self._endpoint.call(self._endpoint.client.head_object, **self._address(item))
+        answer = await self._request(self._endpoint.client.head_object, item)
         metadata: dict[str, str] = answer.get("Metadata", {})
         return next((value for name, value in metadata.items() if name.lower() == SOURCE_VERSION), None)
 
@@ -53,25 +62,13 @@ class VersionSource(EndpointSource):
             key = listed.removeprefix(above)
             if not key or not is_usable(bucket, key, self._report):  # no key: it is the prefix itself
                 continue
-            if not all(
-                "LastModified" in entry and ("Size" in entry or entry["IsMarker"]) for entry in entries
-            ):
-                self._report.add_finding("unreadable", bucket, key, INCOMPLETE)
+            try:
+                items = _items(bucket, key, source_bucket, entries)
+            except ObjectFault as error:
+                self._report.add_finding("unreadable", bucket, key, str(error))
                 continue
-            # Some servers list delete markers apart. For equal dates, the order of the listing is kept.
-            entries.reverse()
-            entries.sort(key=lambda entry: (entry.get("IsLatest", False), entry["LastModified"]))
-            for entry in entries:
-                yield Item(
-                    bucket=bucket,
-                    key=key,
-                    size=entry.get("Size", 0),
-                    modified=max(round(entry["LastModified"].timestamp() * 1000), 0),
-                    etag=entry.get("ETag", "").strip('"'),
-                    place=source_bucket,
-                    version=entry.get("VersionId") or NULL_VERSION,
-                    marker=entry["IsMarker"],
-                )
+            for item in items:
+                yield item
 
     async def _keys(self, source_bucket: str, prefix: str) -> AsyncIterator[tuple[str, list[dict[str, Any]]]]:
         """Each key with its entries in the order of the listing, even if they are on several pages."""
@@ -96,6 +93,28 @@ class VersionSource(EndpointSource):
             after = {name: page[f"Next{name}"] for name in _MARKERS if page.get(f"Next{name}")}
             if after in ({}, previous):
                 raise Failed("the version listing is truncated but has no continuation marker", "Listing")
+
+
+def _items(bucket: str, key: str, source_bucket: str, entries: list[dict[str, Any]]) -> list[Item]:
+    """Convert the entries of a key to items, the oldest first. Raises ObjectFault."""
+    if not all("LastModified" in entry and ("Size" in entry or entry["IsMarker"]) for entry in entries):
+        raise ObjectFault(INCOMPLETE)
+    # Some servers list delete markers apart. For equal dates, the order of the listing is kept.
+    entries.reverse()
+    entries.sort(key=lambda entry: (entry.get("IsLatest", False), entry["LastModified"]))
+    return [
+        Item(
+            bucket=bucket,
+            key=key,
+            size=entry.get("Size", 0),
+            modified=max(round(entry["LastModified"].timestamp() * 1000), 0),
+            etag=entry.get("ETag", "").strip('"'),
+            place=source_bucket,
+            version=entry.get("VersionId") or NULL_VERSION,
+            marker=entry["IsMarker"],
+        )
+        for entry in entries
+    ]
 
 
 def _add_order(http_response: Any, parsed: dict[str, Any], **_: object) -> None:

@@ -17,18 +17,23 @@ from __future__ import annotations
 
 from argparse import Namespace
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
 from bleepstore.exchange import Services
 from bleepstore.imports import ImportSource, SourceKey
 from bleepstore.metadata import Refused
-from bleepstore.metadata.default_retention import OBJECT_LOCK
-from bleepstore.metadata.version_ids import NULL_VERSION, VERSIONING
+from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.name_rules import stored_key
-from bleepstore.upkeep.findings import UNREACHABLE
+from bleepstore.upkeep.findings import UNREACHABLE, is_key
 from bleepstore.upkeep.parallel_work import for_each
+from bleepstore.upkeep.store_listing import all_objects
 
+from bleepstore_transfer.copied_locks import in_force
+from bleepstore_transfer.extra_objects import ABSENT
+from bleepstore_transfer.import_sources import Item
+from bleepstore_transfer.listed_keys import ListedKeys
 from bleepstore_transfer.plugin_sources.bucket_state import ENABLED, SUSPENDED, BucketState
 from bleepstore_transfer.plugin_sources.source_items import (
     VersionItem,
@@ -37,11 +42,10 @@ from bleepstore_transfer.plugin_sources.source_items import (
     key_problem,
     source_keys,
 )
-from bleepstore_transfer.plugin_sources.version_plan import CHANGED, Decision, decide, has_versions
-from bleepstore_transfer.plugin_sources.version_writer import VersionWriter, report_version
-from bleepstore_transfer.replica_plan import HERE, NEW
+from bleepstore_transfer.plugin_sources.version_plan import CHANGED, Decision, has_versions
+from bleepstore_transfer.plugin_sources.version_writer import DELETED_HERE, VersionWriter, report_version
+from bleepstore_transfer.replica_plan import DELETED, HERE, NEW
 from bleepstore_transfer.run_report import ObjectFault, Report
-from bleepstore_transfer.verifying import verify_stored
 
 AT_ONCE = 32
 """Keys that are imported in parallel."""
@@ -49,6 +53,7 @@ PASSES = BELOW_NULL, NULL, ABOVE_NULL = range(3)
 HELD_BACK = "older versions of the key are not imported, because one of them would become the current version"
 OUTDATED = "an older version of the key is the current version here, until the newest one is imported"
 NEW_IDS = "its null versions got ids, because versioning must stay enabled while the server runs"
+NO_LOCKS = "its {} is not copied because this store does not support object lock"
 
 
 class BucketImport:
@@ -95,27 +100,48 @@ class BucketImport:
             self._report.add_note("with new ids", self._state.bucket.name, "", NEW_IDS, number=self._new_ids)
         if self._lacks_versions:
             text = "this store does not support versioning"
-            self._report.add_omission(self._state.bucket.name, ["older versions"], text)
+            self._report.add_omission(
+                self._state.bucket.name, ["older versions"], text, is_fault=self._options.verify
+            )
 
     async def add_locks(self) -> None:
         """Give the versions their retentions and legal holds. Call this after object lock was enabled."""
-        if not self._has_locks or self._options.dry_run:
-            return
-        await self._state.reload()
+        if self._has_locks:
+            await self._state.reload()
+            await self._for_each_key(self._lock_key)
+
+    async def _lock_key(self, key: SourceKey) -> None:
         bucket = self._state.bucket
-        if OBJECT_LOCK not in bucket.documents:
-            text = "the destination bucket has no object lock, so its versions lose retention and legal hold"
-            self._report.add_finding("refused", bucket.name, "", text)
+        items = [] if self._key_problem(key) else items_of(bucket.name, key)
+        locks = [in_force(item.original.lock, self._services.clock()) for item in items]
+        if not any(locks):
             return
+        if not has_versions(self._services):
+            for item, lock in zip(items, locks, strict=True):
+                if lock:
+                    report_version(self._report, "incomplete", item, NO_LOCKS.format(lock))
+            return
+        decisions = await self._writer.decide(bucket, items, keeps_null=self._keeps_null)
+        for item, decision in zip(items, decisions or (), strict=False):
+            if decision.row is not None:  # the others are reported, or were deleted here
+                await self._writer.add_lock(bucket, item, decision.row)
 
-        async def lock_key(key: SourceKey) -> None:
-            if self._key_problem(key):
+    async def name_extra_objects(self) -> None:
+        """Report the current objects of the bucket that the source does not have. Raises StorageFault."""
+        bucket = self._state.bucket
+        with closing(ListedKeys()) as listed:
+
+            async def add_key(key: SourceKey) -> None:
+                is_deleted = not key.problem and (not key.versions or key.versions[-1].marker)
+                if is_key(key.key) and not is_deleted:
+                    listed.add(Item(bucket=bucket.name, key=key.key, size=0, modified=0, etag="", place=""))
+
+            await self._for_each_key(add_key)
+            if not self.is_complete:  # that is reported, and the missing keys would all look extra
                 return
-            for item in items_of(bucket.name, key):
-                if item.original.lock is not None:
-                    await self._writer.add_lock(bucket, item)
-
-        await self._for_each_key(lock_key)
+            async for entry in all_objects(self._services, bucket, prefix=self._options.prefix):
+                if not listed.has(bucket.name, entry.key):
+                    self._report.add_finding("extra", bucket.name, entry.key, ABSENT)
 
     async def _for_each_key(self, work: Callable[[SourceKey], Awaitable[None]]) -> None:
         try:
@@ -139,22 +165,20 @@ class BucketImport:
                 report.add_finding(kind, name, key.key, detail)
             return
 
-        items = self._storable(items_of(name, key))
+        items = items_of(name, key)
+        self._has_locks |= any(item.original.lock is not None for item in items)
+        items = self._storable(items)
         passes = self._passes(items)
         if number == BELOW_NULL:
             report.progress.objects += len(items)
             self._needed.update(passes)
-            self._has_locks |= any(item.original.lock is not None for item in items)
         if number not in passes or key.key in self._finished:
             return
         is_plain = self._is_plain(items)
-        decisions = await decide(
-            self._services,
-            self._state.bucket,
-            items,
-            overwrite=self._options.overwrite,
-            keeps_null=self._keeps_null,
-        )
+        decisions = await self._writer.decide(self._state.bucket, items, keeps_null=self._keeps_null)
+        if decisions is None:
+            self._finished.add(key.key)
+            return
         items = [decision.renamed or item for item, decision in zip(items, decisions, strict=True)]
         if number == passes[0] and not await self._may_begin(items, decisions):
             if passes[-1] != number:
@@ -164,9 +188,9 @@ class BucketImport:
         for item, decision, own_pass in zip(items, decisions, passes, strict=True):
             if own_pass != number:
                 continue
-            is_done = await self._import_version(item, decision, is_plain=is_plain)
-            is_newest_of_several = item is items[-1] and len(items) > 1
-            if is_newest_of_several and not is_done:
+            is_newest = item is items[-1]
+            is_done = await self._import_version(item, decision, is_plain=is_plain, is_newest=is_newest)
+            if is_newest and len(items) > 1 and not is_done:
                 report.add_finding("outdated", name, key.key, OUTDATED)
 
     def _with_predecessors(
@@ -237,11 +261,15 @@ class BucketImport:
         )
         self._report.add_finding("postponed", self._state.bucket.name, "", text)
 
-    async def _import_version(self, item: VersionItem, decision: Decision, *, is_plain: bool) -> bool:
+    async def _import_version(
+        self, item: VersionItem, decision: Decision, *, is_plain: bool, is_newest: bool
+    ) -> bool:
         """Carry out the decision for a version. Returns false if the version is new and was not stored."""
         report = self._report
         if decision.kind == CHANGED:
             report_version(report, CHANGED, item, decision.detail)
+        elif decision.kind == DELETED and self._options.verify:
+            report_version(report, DELETED, item, DELETED_HERE)
         elif decision.kind != NEW:
             report.count(decision.kind)
             report.progress.spared += item.size
@@ -252,10 +280,8 @@ class BucketImport:
         if decision.kind == NEW and decision.renamed is not None:
             self._new_ids += 1
         is_stored = decision.kind == HERE or (decision.kind == NEW and not self._options.dry_run)
-        if self._options.verify and is_stored and not item.marker:
-            bucket = self._state.bucket
-            version = (item.version or NULL_VERSION) if VERSIONING in bucket.documents else None
-            await verify_stored(self._services, bucket, item.key, report, version)
+        if is_stored and not item.marker:
+            await self._writer.check(self._state.bucket, item, decision.row, is_newest=is_newest)
         return True
 
     async def _write(self, item: VersionItem, *, is_plain: bool) -> bool:
@@ -276,8 +302,10 @@ class BucketImport:
 def preview(report: Report, item: VersionItem) -> None:
     """Count a version in a dry run, or report why it cannot be imported."""
     try:
-        describe(item.original)
+        omitted = describe(item.original).omitted
     except ObjectFault as error:
         report_version(report, "unreadable", item, str(error))
-    else:
-        report.count(NEW)
+        return
+    report.count(NEW)
+    if omitted:
+        report_version(report, "incomplete", item, "; ".join(omitted))

@@ -33,6 +33,8 @@ async def import_source(
     ``services`` is ``None`` for a dry run without a store. Raises CommandFailed and the errors of the
     engines.
     """
+    if options.verify:
+        report.promise_verdict()
     translator = Translator(options, source.dialect, services)
     is_in_use = await _report_activity(options, source, report)
     buckets = await _buckets(options, source, report)
@@ -126,6 +128,8 @@ async def _import_bucket(
     if services is not None:
         record = await _find_bucket(services, name, bucket, make=not options.dry_run)
     if services is None or record is None:
+        if options.verify:
+            report.add_note("to create", name, "", "the store lacks this bucket")
         await settings.set_early()
         await _preview_bucket(source, bucket.name, name, options.prefix, report)
         return True
@@ -138,6 +142,8 @@ async def _import_bucket(
     await versions.add_versions()
     await settings.enable_lock()
     await versions.add_locks()
+    if options.verify:
+        await versions.name_extra_objects()
     return versions.is_complete
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import islice
 
 from bleepstore.errors import S3Error
-from bleepstore.http.object_headers import stored_encoding, user_metadata
+from bleepstore.http.object_headers import META, decode_metadata_value, stored_encoding
 from bleepstore.imports import ImportSource, SourceKey, SourceVersion, Unreadable
 from bleepstore.objects.name_rules import is_version_id
 from bleepstore.objects.server_body import MD5
@@ -17,7 +17,7 @@ from bleepstore.s3.tags import object_tags
 from bleepstore.upkeep.findings import INVALID_KEY, is_key
 from bleepstore.xml.shapes import Tag
 
-from bleepstore_transfer.import_sources import Item, ItemReader, Opened, attributes_of
+from bleepstore_transfer.import_sources import Item, ItemReader, Opened, storable_attributes
 from bleepstore_transfer.run_report import ObjectFault
 
 KEYS_PER_CALL = 16
@@ -118,10 +118,14 @@ def describe(version: SourceVersion) -> Opened:
     headers = dict(version.headers)
     headers["content-encoding"] = stored_encoding(headers.get("content-encoding", ""))
     checksum = None if version.parts else version.checksum
+    metadata = {
+        name.removeprefix(META): decode_metadata_value(value)
+        for name, value in headers.items()
+        if name.startswith(META)
+    }
+    attributes, omitted = storable_attributes(headers, metadata, headers.get("x-amz-storage-class"), checksum)
     try:
-        metadata = user_metadata(headers)
-        attributes = attributes_of(headers, metadata, headers.get("x-amz-storage-class"), checksum)
         tags = object_tags(Tag(key=name, value=value) for name, value in version.tags.items())
     except (S3Error, ValueError) as error:
-        raise ObjectFault(f"its metadata or tags cannot be stored: {error}") from error
-    return Opened(attributes=attributes, tags=tags, etag=version.etag, lock=version.lock)
+        raise ObjectFault(f"its tags cannot be stored: {error}") from error
+    return Opened(attributes=attributes, tags=tags, etag=version.etag, lock=version.lock, omitted=omitted)
