@@ -6,6 +6,7 @@ import shutil
 
 import pytest
 from bleepstore.metadata.commands import CommitObject, Content, PutObjectDocument
+from bleepstore_transfer import import_pass
 from bleepstore_transfer.copy_records import FILE
 
 LAST_PASS = ("--overwrite", "--delete", "--verify")
@@ -173,3 +174,48 @@ def test_damaged_copy_is_reported_and_then_replaced(make_place, tmp_path):
 def test_delete_is_refused_where_it_would_do_nothing(cloud, words):
     ran = cloud.run("import", *words, "--delete")
     assert (ran.code, "--delete" in ran.err) == (2, True)
+
+
+def test_delete_knows_a_copy_whose_import_was_killed(make_place, tmp_path, monkeypatch):
+    def die(*_):
+        raise MemoryError
+
+    place = make_place("local", "local")
+    folder = tmp_path / "killed/docs"
+    folder.mkdir(parents=True)
+    (folder / "gone").write_bytes(b"data")
+    with monkeypatch.context() as killed:
+        killed.setattr(import_pass, "state_of", die)  # right after the commit
+        with pytest.raises(MemoryError):
+            place.run("import", folder.parent)
+    assert place.keys("docs") == ["gone"]
+    (folder / "gone").rename(folder / "new")
+    assert place.run("import", folder.parent, *LAST_PASS).code == 0
+    assert place.keys("docs") == ["new"]
+
+
+def test_skipped_files_are_named_only_within_the_prefix(place, tree):
+    (tree / "docs/.bleepstore-notes").write_bytes(b"mine")
+    (tree / "docs/link").symlink_to("kept")
+    assert place.run("import", tree, "--verify").lines[-1] == "source and copy differ: 2 unusable"
+    assert place.run("import", tree, "--verify", "--prefix", "sub/").code == 0
+
+
+def test_export_keeps_its_metadata_until_a_file_is_edited(place, tree, make_place, tmp_path):
+    other = make_place("other", "local")
+    out = tmp_path / "out"
+    place.run("export", out)
+    other.run("import", out)
+    tag(place, tree)
+    place.run("export", out)
+    assert other.run("import", out, *LAST_PASS).code == 0
+    assert other.row("docs", "gone").properties.tags == b"keep=yes"
+
+    os.utime(out / "docs/gone")  # as `cp -r` does
+    third = make_place("third", "local")
+    assert third.run("import", out, "--verify").code == 0
+    assert third.row("docs", "gone").properties.tags == b"keep=yes"
+
+    (out / "docs/gone").write_bytes(b"GONE")
+    assert third.run("import", out, *LAST_PASS).lines[-1] == "source and copy differ: 1 incomplete"
+    assert third.data("docs", "gone") == b"GONE"

@@ -9,8 +9,9 @@ import pytest
 from bleepstore.metadata import Lock
 from bleepstore_transfer.copied_locks import missing_lock
 from bleepstore_transfer.copy_records import FILE
+from bleepstore_transfer.settings_import import _own_client
 
-from tests.support.emulators.faulty_http import after, faulty, refused
+from tests.support.emulators.faulty_http import after, faulty, refused, said
 
 pytestmark = pytest.mark.system
 LAST_PASS = ("--overwrite", "--delete", "--verify")
@@ -199,6 +200,10 @@ def test_locks_are_reported_until_the_bucket_can_keep_them(old):
     assert "extra new/held: the source does not have it, but it has a legal hold" in ran.out
     assert "held" in old.place.keys("new")
 
+    old.call("put_object_legal_hold", "later", LegalHold={"Status": "OFF"})
+    assert "still held new/later" in old.run(*LAST_PASS).out
+    assert old.lock("later").hold
+
 
 @pytest.mark.parametrize(("query", "name", "code"), [("legal-hold", "locks", 1), ("tagging", "tags", 0)])
 def test_missing_permission_that_hides_locks_or_tags_is_reported(old, query, name, code):
@@ -208,6 +213,47 @@ def test_missing_permission_that_hides_locks_or_tags_is_reported(old, query, nam
     ran = old.run()
     assert ran.code == code
     assert f"not copied new: {name} of objects" in ran.out
+
+
+def test_hidden_locks_are_a_fault_if_the_store_expects_locks(old):
+    old.enable_locks()
+    old.put("key")
+    old.run("--settings")
+    for query in ("?object-lock", "?legal-hold"):
+        old.proxy.arm(refused(403, "AccessDenied"), times=ALWAYS, target=query)
+    assert old.run(*LAST_PASS).lines[-1].startswith("source and copy differ: ")
+
+
+def test_hidden_tags_are_copied_when_the_credentials_can_read_them(old):
+    def hide_tags():
+        old.proxy.arm(refused(403, "AccessDenied"), times=ALWAYS, target="/key?tagging")
+        old.proxy.arm(said(x_amz_tagging_count="0"), times=ALWAYS, target="/key")
+
+    old.put("key", Tagging="a=b")
+    hide_tags()
+    for _ in range(2):
+        assert "tags of objects" in old.run().out
+    old.proxy.disarm()
+    assert old.run(*LAST_PASS).code == 0
+    hide_tags()
+    (old.place.folder / FILE).unlink()
+    old.run(*LAST_PASS)
+    assert old.place.row("new", "key").properties.tags == b"a=b"
+
+
+def test_delete_keeps_an_object_with_annotations(old):
+    old.put("kept")
+    old.put("gone")
+    old.run()
+    old.call("delete_object", "gone")
+
+    async def annotate(services):
+        client = _own_client(services)
+        await client.document("PUT", "/new/gone", {"annotation": "", "annotationName": "note"}, b"mine")
+
+    old.place.do(annotate)
+    assert "it was changed in this store" in old.run(*LAST_PASS).out
+    assert old.place.keys("new") == ["gone", "kept"]
 
 
 @pytest.mark.parametrize(

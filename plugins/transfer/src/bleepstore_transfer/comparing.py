@@ -134,7 +134,7 @@ def has_same_metadata(row: ObjectRecord, opened: Opened) -> bool:
     return (
         {"content-type": DEFAULT_CONTENT_TYPE, **here.headers} == opened.attributes.headers
         and with_lower_names(here.metadata) == opened.attributes.metadata
-        and _tag_set(row.properties.tags) == _tag_set(opened.tags)
+        and (opened.hides_tags or _tag_set(row.properties.tags) == _tag_set(opened.tags))
     )
 
 

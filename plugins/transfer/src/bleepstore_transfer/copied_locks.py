@@ -5,10 +5,16 @@ from __future__ import annotations
 from bleepstore.exchange import Services
 from bleepstore.metadata import Lock, ObjectRecord
 from bleepstore.metadata.commands import LockVersion
+from bleepstore.metadata.default_retention import OBJECT_LOCK
+from bleepstore.upkeep.store_listing import readable_buckets
 
 NO_OBJECT_LOCK = (
     "its {} is not copied because the bucket has no object lock: enable it, and run the import again"
 )
+
+
+async def locking_buckets(services: Services) -> set[str]:
+    return {bucket.name async for bucket in readable_buckets(services) if OBJECT_LOCK in bucket.documents}
 
 
 def in_force(lock: Lock | None, now: int) -> str:
@@ -17,6 +23,11 @@ def in_force(lock: Lock | None, now: int) -> str:
         return ""
     parts = {"retention": (lock.until or 0) > now, "legal hold": lock.hold}
     return " and ".join(name for name, is_set in parts.items() if is_set)
+
+
+def part_in_force(lock: Lock | None, now: int) -> Lock | None:
+    """A lock without an expired retention or a released hold."""
+    return missing_lock(lock, Lock(), now) if lock is not None and in_force(lock, now) else None
 
 
 def missing_lock(wanted: Lock, existing: Lock, now: int) -> Lock:

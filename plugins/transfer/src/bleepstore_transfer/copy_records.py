@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
+from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectProperties, ObjectRecord
 from bleepstore.terminal import CommandFailed, print_error
 
 FILE = "imports.db"
@@ -27,7 +27,7 @@ PRAGMA journal_mode = WAL;
 PRAGMA synchronous = NORMAL;
 CREATE TABLE IF NOT EXISTS origins (id INTEGER PRIMARY KEY, source, bucket, UNIQUE (source, bucket));
 CREATE TABLE IF NOT EXISTS copies (
-    origin, key, token, md5, state, write, mount, is_complete, is_verified,
+    origin, key, token, md5, state, write, mount, is_complete, is_verified, may_lack_tags,
     PRIMARY KEY (origin, key)
 ) WITHOUT ROWID;
 """
@@ -50,6 +50,8 @@ class Copy(NamedTuple):
     """Whether it has all metadata and locks of the source."""
     is_verified: bool = False
     """Whether its stored bytes were read and compared."""
+    may_lack_tags: bool = False
+    """Whether the credentials could not read the source's tags."""
 
 
 def state_of(services: Services, bucket: BucketRecord, stored: ObjectRecord | ObjectEntry) -> str:
@@ -57,13 +59,16 @@ def state_of(services: Services, bucket: BucketRecord, stored: ObjectRecord | Ob
     if services.objects._lists_cloud:  # a served bucket drops its rows, and creates them again
         assert isinstance(stored, ObjectRecord)
         return f"{bucket.created} {stored.token} {stored.size}"
-    return f"{bucket.created} {stored.etag} {stored.size} {stored.modified}"
+    return listed_state(bucket, stored.etag, stored.size, stored.modified)
 
 
-def write_of(services: Services, row: ObjectRecord) -> str:
-    """A text for the changes that no listing shows: a write of the same bytes, new tags or a new ACL."""
-    access = zlib.crc32(repr((row.properties.tags, row.properties.acl)).encode())
-    return f"{0 if services.objects._lists_cloud else row.seq} {access}"
+def listed_state(bucket: BucketRecord, etag: str, size: int, modified: int) -> str:
+    return f"{bucket.created} {etag} {size} {modified}"
+
+
+def write_of(properties: ObjectProperties, seq: int = 0) -> str:
+    """A text for the changes that no listing shows: new tags, a new ACL, or with ``seq`` any other write."""
+    return f"{seq} {zlib.crc32(repr((properties.tags, properties.acl)).encode())}"
 
 
 class CopyRecords:
@@ -103,7 +108,7 @@ class CopyRecords:
         if not self.has(bucket):
             self._db.execute("INSERT OR IGNORE INTO origins VALUES (NULL, ?, ?)", self._origin(bucket))
             self._id.cache_clear()
-        query = "REPLACE INTO copies VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)"
+        query = "REPLACE INTO copies VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
         self._db.execute(query, (self._id(bucket), key, *copy))
 
     def remove(self, bucket: str, key: str) -> None:

@@ -11,9 +11,10 @@ from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord
 from bleepstore.upkeep.missing_buckets import find_bucket
 from bleepstore.upkeep.parallel_work import for_each
-from bleepstore.upkeep.store_listing import all_buckets
+from bleepstore.upkeep.store_listing import readable_buckets
 
 from bleepstore_transfer.command_runner import CircuitBreaker, counting
+from bleepstore_transfer.copied_locks import locking_buckets
 from bleepstore_transfer.copy_records import open_records
 from bleepstore_transfer.extra_objects import ExtraObjects
 from bleepstore_transfer.import_pass import ImportPass
@@ -37,6 +38,7 @@ async def copy_source(
     """Raises CommandFailed, and the errors of the store that concern all objects."""
     source = open_source(report)
     names = await selected_buckets(options, source, report)
+    source.locking_buckets = await locking_buckets(services)
     buckets: dict[str, BucketRecord | None] = {}
 
     async def bucket_of(name: str) -> BucketRecord | None:
@@ -89,9 +91,10 @@ async def copy_source(
             import_item=importer.import_item,
             breaker=CircuitBreaker(),
         )
-        async for bucket in all_buckets(services, options.bucket):
+        async for bucket in readable_buckets(services):
             # The source may have deleted a whole bucket since an earlier pass.
-            if bucket.name in names or records.has(bucket.name):
+            is_selected = not options.bucket or bucket.name in options.bucket
+            if bucket.name in names or (is_selected and records.has(bucket.name)):
                 await extras.check(bucket, is_source_empty=await is_empty(bucket.name))
 
 

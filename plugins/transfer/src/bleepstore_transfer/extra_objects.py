@@ -17,6 +17,7 @@ from bleepstore.metadata.commands import DeleteObject
 from bleepstore.storage import StorageFault
 from bleepstore.upkeep.parallel_work import for_each
 from bleepstore.upkeep.store_listing import all_objects
+from bleepstore.upkeep.upstream_listing import gateway_of, upstream_of
 
 from bleepstore_transfer.command_runner import CircuitBreaker
 from bleepstore_transfer.copied_locks import in_force
@@ -49,6 +50,19 @@ class ExtraObjects:
                     yield entry.key
 
         await for_each(unlisted(), partial(self._check_key, bucket, is_source_empty))
+        if self.services.objects.is_watched:
+            await self._name_unscanned(bucket)
+
+    async def _name_unscanned(self, bucket: BucketRecord) -> None:
+        """Name the files of a served folder that have no row yet. The next scan will serve them."""
+        gateway = gateway_of(self.services)
+        assert gateway is not None
+        folder = upstream_of(self.services, gateway, Report.silent(), [bucket.name])
+        async for file in folder.objects(bucket.name, self.options.prefix):
+            if not self.listed.has(bucket.name, file.key) and await folder.row(bucket, file.key) is None:
+                self.report.add_finding(
+                    "extra", bucket.name, file.key, "only the served folder has this file"
+                )
 
     async def _check_key(self, bucket: BucketRecord, is_source_empty: bool, key: str) -> None:
         try:
@@ -95,13 +109,16 @@ class ExtraObjects:
         copy = self.records.get(bucket.name, row.key)
         if copy is None or not copy.write:
             return "no recorded import has copied it from there"
-        if (copy.state, copy.write) != (state_of(services, bucket, row), write_of(services, row)):
+        writes = (write_of(row.properties, row.seq), write_of(row.properties))
+        annotations = services.metadata.annotation_reads
+        has_annotations = annotations is not None and await annotations.page(row)  # no import copies them
+        if copy.state != state_of(services, bucket, row) or copy.write not in writes or has_annotations:
             return "it was changed in this store"
         # A delete marker would be allowed, but would hide what the lock is meant to keep.
         if lock := in_force(await services.metadata.lock(row), services.clock()):
             return f"it has a {lock} in this store"
         if copy.mount != self.source.mount_of(bucket.name, row.key):
-            return f"it was copied from a file system at {copy.mount}, which may not be mounted"
+            return "it was copied from another file system, which may not be mounted"
         if is_source_empty:
             return "nothing is deleted for an empty source, because this may be the last copy"
         return ""

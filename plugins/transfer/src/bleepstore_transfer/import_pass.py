@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 from bleepstore.exchange import Services
 from bleepstore.metadata import BucketRecord, ObjectEntry, ObjectRecord
+from bleepstore.metadata.commands import CommitObject
 from bleepstore.metadata.default_retention import OBJECT_LOCK
 from bleepstore.objects.current_rows import current_row
 from bleepstore.objects.store import CHANGED
@@ -16,7 +17,7 @@ from bleepstore.upkeep.store_listing import PAGE
 from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.comparing import Comparer, seems_imported
-from bleepstore_transfer.copy_records import Copy, CopyRecords, state_of, write_of
+from bleepstore_transfer.copy_records import Copy, CopyRecords, listed_state, state_of, write_of
 from bleepstore_transfer.import_sources import Item, Opened, Outdated, Source
 from bleepstore_transfer.listed_keys import ListedKeys
 from bleepstore_transfer.object_import import Importer
@@ -69,7 +70,7 @@ class ImportPass(Importer):
             for entry in page.entries:
                 assert isinstance(entry, ObjectEntry)
                 copy = copies.get(entry.key)
-                if copy is None or copy.state != state_of(services, bucket, entry):
+                if copy is None or copy.may_lack_tags or copy.state != state_of(services, bucket, entry):
                     continue
                 if copy.token and copy.is_complete and (copy.is_verified or not self._verify):
                     tokens[entry.key] = copy.token
@@ -149,7 +150,7 @@ class ImportPass(Importer):
         known = self._records.get(item.bucket, item.key)
         state = state_of(self._services, bucket, row)
         opened = item.described
-        if known is not None and known.state == state and known.token == item.token != "":
+        if known is not None and known.state == state and await self._is_current(known, item):
             copy = known
         elif known is None and not self._verify and seems_imported(row, item, self._source):
             # This is no proof, so it is not recorded.
@@ -163,7 +164,10 @@ class ImportPass(Importer):
             opened = found.opened
             is_same_write = known is not None and known.state == state
             earlier = known if known is not None and is_same_write else Copy("", "", state)
-            copy = earlier._replace(token=item.token, md5=found.md5, is_complete=True)
+            hides_tags = opened is not None and opened.hides_tags
+            copy = earlier._replace(
+                token=item.token, md5=found.md5, is_complete=True, may_lack_tags=hides_tags
+            )
 
         # A lock can change at the source without a trace in its listing.
         if opened is None and (not copy.is_complete or await self._may_be_locked(bucket)):
@@ -171,6 +175,12 @@ class ImportPass(Importer):
         await self._finish(bucket, row, item, opened, copy, known)
         self._count_here(item)
         return ""
+
+    async def _is_current(self, known: Copy, item: Item) -> bool:
+        """Whether the source has nothing new since an item was recorded."""
+        if not item.token or known.token != item.token:
+            return False
+        return not known.may_lack_tags or await self._source.hides_tags(item)
 
     def _count_here(self, item: Item) -> None:
         self._report.count("here already")
@@ -191,12 +201,21 @@ class ImportPass(Importer):
             token=item.token,
             md5=md5,
             state=state_of(self._services, bucket, row),
-            write=write_of(self._services, row),
+            write=write_of(row.properties, 0 if self._services.objects._lists_cloud else row.seq),
             mount=self._source.mount_of(item.bucket, item.key),
-            is_complete=_is_plain(opened),
+            may_lack_tags=opened.hides_tags,
         )
+        try:
+            await self._finish(bucket, row, item, opened, copy, None)
+        except CHANGED as error:
+            raise Outdated(f"its new copy was replaced or lost before it was verified: {error}") from error
+
+    def _before_commit(self, bucket: BucketRecord, item: Item, command: CommitObject) -> None:
+        """Record whose copy this is, so that ``--delete`` knows it even if the import is killed now."""
+        state = listed_state(bucket, command.etag, item.size, max(item.modified, 0))
+        mount = self._source.mount_of(item.bucket, item.key)
+        copy = Copy(token="", md5="", state=state, write=write_of(command.properties), mount=mount)
         self._records.put(item.bucket, item.key, copy)
-        await self._finish(bucket, row, item, opened, copy, copy)
 
     async def _finish(
         self,
@@ -219,8 +238,17 @@ class ImportPass(Importer):
             lock_problem = await self._copy_lock(bucket, row, opened.lock, is_copied=bool(copy.write))
             is_complete = self._check_complete(item, *opened.omitted, lock_problem)
             copy = copy._replace(is_complete=is_complete)
-        if copy.token and copy != recorded:
+            await self._note_released_hold(bucket, row, opened)
+        if (copy.token or copy.write) and copy != recorded:
             self._records.put(item.bucket, item.key, copy)
+
+    async def _note_released_hold(self, bucket: BucketRecord, row: ObjectRecord, opened: Opened) -> None:
+        if OBJECT_LOCK not in bucket.documents or (opened.lock is not None and opened.lock.hold):
+            return
+        lock = await self._services.metadata.lock(row)
+        if lock is not None and lock.hold:
+            text = "the source shows no legal hold, but an import does not release the one in this store"
+            self._report.add_note("still held", bucket.name, row.key, text)
 
 
 def _is_plain(opened: Opened) -> bool:

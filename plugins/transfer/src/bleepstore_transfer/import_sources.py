@@ -72,6 +72,8 @@ class Opened:
     """Whether the source has it with SSE-KMS, which restricts its readers."""
     omitted: tuple[str, ...] = ()
     """What the object has at the source and cannot keep, each as a clause for a finding."""
+    hides_tags: bool = False
+    """Whether it may have tags that the credentials cannot read."""
 
 
 def _is_sendable(value: str) -> bool:
@@ -139,6 +141,8 @@ class Source(ItemReader):
     at_once: int
     """How many objects are copied in parallel. For large objects it is ``s3_endpoint.AT_ONCE``."""
     is_folder = False
+    locking_buckets: Collection[str] = ()
+    """The import sets this to the buckets of the store that have object lock, and so expect locks."""
 
     @abstractmethod
     def buckets(self, only: Collection[str]) -> AsyncIterator[str]:
@@ -178,6 +182,10 @@ class Source(ItemReader):
         """End its threads and connections."""
         return
 
+    async def hides_tags(self, item: Item) -> bool:
+        """:attr:`Opened.hides_tags`, without a request for each item."""
+        return False
+
     def mount_of(self, bucket: str, key: str) -> str:
-        """The mount point above a file, even if that is missing. All files vanish if it is unmounted."""
+        """The file system that has a file, or would have it. Files also vanish if a disk is swapped."""
         return ""

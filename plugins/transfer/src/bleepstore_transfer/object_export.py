@@ -8,9 +8,8 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing, nullcontext
 
 from bleepstore.exchange import Services
-from bleepstore.metadata import BucketRecord, Lock, MetadataDamaged, ObjectRecord
+from bleepstore.metadata import BucketRecord, MetadataDamaged, ObjectRecord
 from bleepstore.metadata.default_retention import OBJECT_LOCK
-from bleepstore.objects.checksums import FULL_OBJECT
 from bleepstore.objects.current_rows import row_of_listed
 from bleepstore.objects.server_body import MD5, RunningDigests
 from bleepstore.objects.store import CHANGED
@@ -18,11 +17,19 @@ from bleepstore.storage import StorageFault
 from bleepstore.terminal import counted
 
 from bleepstore_transfer.command_runner import CircuitBreaker
+from bleepstore_transfer.copied_locks import part_in_force
 from bleepstore_transfer.export_targets import Original, State, Target
 from bleepstore_transfer.import_sources import SMALL
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.s3_endpoint import AT_ONCE
-from bleepstore_transfer.verifying import VerificationFailed, stored_pieces, verifiable_etag, verified
+from bleepstore_transfer.verifying import (
+    VerificationFailed,
+    digests_for,
+    full_checksum,
+    stored_pieces,
+    verifiable_etag,
+    verified,
+)
 
 OTHER_OBJECT = "the destination has a different object with this key"
 Finding = tuple[str, str]
@@ -92,7 +99,7 @@ class Export:
             return verified(services, row, stored_pieces(services, bucket, row), self._report)
 
         lock = await services.metadata.lock(row) if OBJECT_LOCK in bucket.documents else None
-        return Original(bucket, row, _in_force(lock, services.clock()), read)
+        return Original(bucket, row, part_in_force(lock, services.clock()), read)
 
     async def _export(self, original: Original) -> Finding | None:
         comparison = await self._target.compare(original)
@@ -148,9 +155,7 @@ class Export:
         """Read the copy, and return how its bytes differ. ``None`` if they do not."""
         row = original.row
         md5 = verifiable_etag(row)
-        checksum = row.properties.attributes.checksum
-        if checksum is not None and checksum.type != FULL_OBJECT:
-            checksum = None
+        checksum = full_checksum(row)
         if checksum is None and not MD5.fullmatch(md5):
             # The row has no digest of all bytes, as after many multipart uploads.
             digests = RunningDigests()
@@ -159,7 +164,7 @@ class Export:
                     await digests.update(piece)
             md5 = digests.md5
 
-        digests = RunningDigests(None if checksum is None else checksum.algorithm)
+        digests = digests_for(row)
         async with aclosing(self._target.read(original)) as pieces:
             async for piece in pieces:
                 await digests.update(piece)
@@ -173,11 +178,3 @@ class Export:
         if annotations:
             lacking.append(f"{counted(len(annotations), 'annotation')}, which an export cannot copy")
         return ("incomplete", f"the copy lacks {'; '.join(lacking)}") if lacking else None
-
-
-def _in_force(lock: Lock | None, now: int) -> Lock | None:
-    if lock is None:
-        return None
-    if lock.mode is not None and lock.until is not None and lock.until > now:
-        return Lock(mode=lock.mode, until=lock.until, hold=lock.hold or None)
-    return Lock(hold=True) if lock.hold else None

@@ -250,26 +250,28 @@ class Importer:
         attributes = replace(attributes, checksum=received.checksum)
         if not self._keeps_age(bucket, replica):
             attributes = with_arrival(attributes, services.clock())
-        committed = await received.commit(
-            CommitObject(
-                id=services.new_id(),
-                at=services.clock() if versioned else modified,
-                bucket=bucket.id,
-                key=item.key,
-                content=received.content,
-                etag=opened.etag if MULTIPART_ETAG.fullmatch(opened.etag) else received.md5,
-                properties=ObjectProperties(
-                    owner=bucket.owner,
-                    tags=opened.tags,
-                    attributes=attributes,
-                    lock=self._kept_lock(bucket, opened.lock),
-                ),
-                condition=self._condition(bucket, replica),
-                modified=modified if versioned else None,
-                replica=replica,
-            )
+        command = CommitObject(
+            id=services.new_id(),
+            at=services.clock() if versioned else modified,
+            bucket=bucket.id,
+            key=item.key,
+            content=received.content,
+            etag=opened.etag if MULTIPART_ETAG.fullmatch(opened.etag) else received.md5,
+            properties=ObjectProperties(
+                owner=bucket.owner,
+                tags=opened.tags,
+                attributes=attributes,
+                lock=self._kept_lock(bucket, opened.lock),
+            ),
+            condition=self._condition(bucket, replica),
+            modified=modified if versioned else None,
+            replica=replica,
         )
-        return committed, body.md5
+        self._before_commit(bucket, item, command)
+        return await received.commit(command), body.md5
+
+    def _before_commit(self, bucket: BucketRecord, item: Item, command: CommitObject) -> None:
+        """Called when the bytes of an item are stored, but not visible yet."""
 
     async def _must_request_kms(self, bucket: BucketRecord) -> bool:
         """Whether the bucket's default would give an SSE-KMS object to readers whom the source refuses."""

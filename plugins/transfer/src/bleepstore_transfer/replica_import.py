@@ -24,14 +24,14 @@ from bleepstore.upkeep.parallel_work import for_each
 from bleepstore_transfer import replica_plan
 from bleepstore_transfer.command_runner import counting
 from bleepstore_transfer.comparing import OTHER_VERSION, ByteComparer
-from bleepstore_transfer.copied_locks import in_force
+from bleepstore_transfer.copied_locks import in_force, locking_buckets
 from bleepstore_transfer.copy_records import Copy, CopyRecords, open_records
 from bleepstore_transfer.import_pass import ATTEMPTS, KEEPS_CHANGING, NOT_RETURNED
 from bleepstore_transfer.import_sources import Item, Opened, Outdated
 from bleepstore_transfer.object_import import Importer
 from bleepstore_transfer.replica_plan import NEW, NO_HISTORY, SUPERSEDED, Step
 from bleepstore_transfer.run_report import ObjectFault, Report
-from bleepstore_transfer.s3_endpoint import BucketPrefix, Endpoint
+from bleepstore_transfer.s3_endpoint import BucketPrefix, endpoint_of
 from bleepstore_transfer.version_source import VersionSource
 
 ENABLED = b"Enabled"
@@ -60,13 +60,15 @@ async def import_replicas(
 
     Raises CommandFailed, and the errors that end an import.
     """
-    source = VersionSource(Endpoint(options), place, options.into, report)
+    source = VersionSource(endpoint_of(options), place, options.into, report)
     names = [name async for name in source.buckets(options.bucket)]
     for name in names:  # before anything is changed
         await _check_versioning(services, await services.metadata.bucket(name))
 
+    source.locking_buckets = await locking_buckets(services)
+
     async def sizes(silent: Report) -> AsyncIterator[int]:
-        counted = VersionSource(Endpoint(options), place, options.into, silent)
+        counted = VersionSource(endpoint_of(options), place, options.into, silent)
         async for item in counted.items(options.bucket, options.prefix):
             yield item.size * (2 if options.verify else 1)
 

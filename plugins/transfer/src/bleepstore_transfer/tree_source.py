@@ -9,8 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import errno
+import hashlib
 import os
 import stat
+import zlib
 from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterator
 from functools import lru_cache
 from itertools import islice
@@ -20,9 +22,10 @@ from typing import BinaryIO
 from bleepstore.config.minio_volumes import SYSTEM_FOLDERS, has_plain_files, is_object_folder
 from bleepstore.http.object_headers import DEFAULT_CONTENT_TYPE
 from bleepstore.metadata import Attributes
+from bleepstore.objects.checksums import checksummer
 from bleepstore.objects.name_rules import is_bucket_name
 from bleepstore.sqlite.system_files import is_desktop_file, is_system_entry, is_system_folder
-from bleepstore.storage.file_names import OURS, escape_reason, escapes, key_of
+from bleepstore.storage.file_names import ESCAPED, OURS, escape_reason, escapes, key_of
 from bleepstore.storage.guessed_types import guess_content_type
 from bleepstore.terminal import CommandFailed, printable
 from bleepstore.upkeep.findings import INTO_HINT, is_selected, is_usable
@@ -37,6 +40,9 @@ from bleepstore_transfer.tree_names import INDEX
 LISTED = 256
 """How many files are listed by one call of a thread."""
 CHANGED = "the file changed during the import"
+EDITED = "the file was edited after the export, so it does not get the metadata, tags and lock of the index"
+DRAFTS = tuple(f"{OURS}{name}" for name in ("tmp", "folder", "renamed-", "partial-", "get-"))
+"""Exports, served folders and ``backups get`` create such files for themselves."""
 MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG)
 
 
@@ -175,8 +181,13 @@ class TreeSource(Source):
                 status = place.lstat()
             except OSError:
                 continue  # the user deleted the file
-            if not _is_as_written(status, entry) or _leads_outside(base, place):
-                continue  # the file changed, so it is imported without the metadata of the index
+            if not stat.S_ISREG(status.st_mode) or _leads_outside(base, place):
+                continue
+            if not _is_as_written(place, status, entry):
+                opened = entry.opened
+                if opened.attributes.metadata or opened.tags or opened.lock:
+                    self._report.add_finding("incomplete", bucket, entry.key, EDITED)
+                continue  # it is imported as a plain file
             self._seen.add(hash(str(place)))
             if is_usable(bucket, entry.key, self._report):
                 yield Item(
@@ -186,7 +197,7 @@ class TreeSource(Source):
                     modified=entry.modified,
                     etag=entry.etag,
                     place=str(place),
-                    token=_token(status),
+                    token=f"{_token(status)} {_digest_of(entry.opened)}",
                     described=entry.opened,
                 )
 
@@ -218,6 +229,8 @@ class TreeSource(Source):
         while unscanned:
             for entry in self._scan(unscanned.pop()):
                 relative = entry.path.removeprefix(f"{folder}/")
+                if not _may_have_prefix(relative, prefix):
+                    continue
                 if self._is_added_by_system(relative, entry):
                     self._report.count("ignored")
                 elif entry.is_dir(follow_symlinks=False):
@@ -250,6 +263,9 @@ class TreeSource(Source):
 
     def _item(self, bucket: str, relative: str, entry: os.DirEntry[str]) -> Item | None:
         key = key_of(relative.split("/"))
+        if key is None and not relative.startswith((*DRAFTS, INDEX)):
+            text = f"skipped because names that begin with {OURS} are reserved: rename it"
+            self._report.add_finding("unusable", bucket, relative, text)
         if key is None or hash(entry.path) in self._seen:
             return None
         if not is_usable(bucket, key, self._report):
@@ -283,7 +299,23 @@ def _plain_item(bucket: str, key: str, place: str, status: os.stat_result) -> It
 
 def _token(status: os.stat_result) -> str:
     # Tools can set the time of modification, but not that of the last change.
-    return f"{status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}"
+    return f"{_size_and_time(status)}{status.st_ctime_ns}"
+
+
+def _size_and_time(status: os.stat_result) -> str:
+    return f"{status.st_size} {status.st_mtime_ns} "
+
+
+def _digest_of(opened: Opened) -> int:
+    """A later export can change the line of a file, and leave the file alone."""
+    attributes = opened.attributes
+    properties = (sorted(attributes.headers.items()), sorted(attributes.metadata.items()), opened.tags)
+    return zlib.crc32(repr(properties).encode())
+
+
+def _may_have_prefix(relative: str, prefix: str) -> bool:
+    """Whether a file, or a file in a folder, can have a key with this prefix."""
+    return relative.startswith((prefix, ESCAPED)) or prefix.startswith(f"{relative}/")
 
 
 def _mount_above(folder: str) -> str:
@@ -291,7 +323,10 @@ def _mount_above(folder: str) -> str:
         return ""
     path = Path(os.path.normpath(folder))
     mount = next(place for place in (path, *path.parents) if os.path.ismount(place))
-    return printable(str(mount))
+    try:
+        return f"{printable(str(mount))} {os.statvfs(mount).f_fsid}"
+    except OSError:
+        return ""
 
 
 def _has_system_name(path: str) -> bool:
@@ -310,15 +345,31 @@ def _leads_outside(base: Path, place: Path) -> bool:
     return any((base / parent).is_symlink() for parent in place.relative_to(base).parents)
 
 
-def _is_as_written(status: os.stat_result, entry: tree_index.Entry) -> bool:
-    return stat.S_ISREG(status.st_mode) and _state(status) == (entry.size, entry.modified)
+def _is_as_written(place: Path, status: os.stat_result, entry: tree_index.Entry) -> bool:
+    size, modified = _state(status)
+    if size != entry.size or modified == entry.modified:
+        return size == entry.size
+
+    # `cp -r`, archives and some file systems change the times.
+    checksum = entry.opened.attributes.checksum
+    try:
+        with place.open("rb") as file:
+            if checksum is None:
+                md5 = hashlib.file_digest(file, lambda: hashlib.md5(usedforsecurity=False))
+                return md5.hexdigest() == entry.etag
+            running = checksummer(checksum.algorithm)
+            while piece := file.read(PIECE):
+                running.update(piece)
+            return running.base64() == checksum.value
+    except OSError:
+        return False  # the import of the plain file reports it
 
 
 def _open(item: Item) -> BinaryIO:
     """Open a regular file that has not changed since it was listed. Raises OSError, ObjectFault."""
     file = os.fdopen(os.open(item.place, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK), "rb", buffering=0)
     status = os.fstat(file.fileno())
-    if not stat.S_ISREG(status.st_mode) or _state(status) != (item.size, item.modified):
+    if not stat.S_ISREG(status.st_mode) or not item.token.startswith(_size_and_time(status)):
         file.close()
         raise Outdated(CHANGED)
     return file

@@ -48,14 +48,14 @@ async def stored_pieces(
             yield piece
 
 
-def _whole_checksum(record: ObjectRecord) -> Checksum | None:
+def full_checksum(record: ObjectRecord) -> Checksum | None:
     """The checksum, unless it is one of the parts, which cannot be compared with the bytes."""
     checksum = record.properties.attributes.checksum
     return checksum if checksum is not None and checksum.type == FULL_OBJECT else None
 
 
 def digests_for(record: ObjectRecord) -> RunningDigests:
-    checksum = _whole_checksum(record)
+    checksum = full_checksum(record)
     return RunningDigests(None if checksum is None else checksum.algorithm)
 
 
@@ -84,7 +84,7 @@ async def verified(
         raise VerificationFailed(damage)
     # The backends of third parties need not compare their tokens with the bytes.
     etag = comparable_etag(record) if cloud_of(services.storage) is None else verifiable_etag(record)
-    fault = digests.mismatch(record.size, etag, _whole_checksum(record)) or damage
+    fault = digests.mismatch(record.size, etag, full_checksum(record)) or damage
     if fault:
         raise VerificationFailed(fault)
 
