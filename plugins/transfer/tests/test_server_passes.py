@@ -11,12 +11,14 @@ from bleepstore_transfer.copied_locks import missing_lock
 from bleepstore_transfer.copy_records import FILE
 from bleepstore_transfer.settings_import import _own_client
 
+from tests.support.commands import run
 from tests.support.emulators.faulty_http import after, faulty, refused, said
 
 pytestmark = pytest.mark.system
 LAST_PASS = ("--overwrite", "--delete", "--verify")
 IDENTICAL = "source and copy are identical: "
 ALWAYS = 1000
+KEYS = {"AWS_ACCESS_KEY_ID": "bleepstore", "AWS_SECRET_ACCESS_KEY": "bleepstore-secret"}
 
 
 class Old:
@@ -67,8 +69,8 @@ class Old:
 
 @pytest.fixture
 def old(shared_server, make_place, monkeypatch):
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "bleepstore")
-    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "bleepstore-secret")
+    for name, value in KEYS.items():
+        monkeypatch.setenv(name, value)
     monkeypatch.delenv("AWS_PROFILE", raising=False)
     url = f"http://127.0.0.1:{shared_server.port}"
     s3 = boto3.Session().client("s3", endpoint_url=url, region_name="us-east-1")
@@ -145,6 +147,15 @@ def test_another_prefix_is_another_source(old):
     assert old.run(*LAST_PASS, path="/b/").lines[-1] == "source and copy differ: 1 extra"
     assert old.place.keys("new") == ["1", "2"]
     assert "end it with a slash" in old.run(path="/a").err
+
+
+def test_mistyped_source_proves_nothing(old, shared_server):
+    old.put("key")
+    assert old.run(*LAST_PASS, path="/typo/").lines[-1] == "source and copy differ: 1 not found"
+    assert old.run(*LAST_PASS, "--prefix", "typo").code == 1
+    own_store = shared_server.folder / "bleepstore-data"
+    itself = (own_store, f"s3://{old.name}", "--endpoint", old.proxy.endpoint, "--verify")
+    assert "differ: 1 same bucket" in run("import", *itself, environ=KEYS, status=1)
 
 
 def test_object_that_changes_or_vanishes_during_the_pass(old):

@@ -1,4 +1,4 @@
-"""Parses the dates in responses for botocore, which uses dateutil, which is slow because it guesses the format."""
+"""Parses the dates in responses for botocore. Its own parser is slow, because it guesses the format."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ from bleepstore_transfer.copying import copy_source, selected_buckets
 from bleepstore_transfer.import_sources import Source
 from bleepstore_transfer.plugin_sources.source_choice import is_plugin_source, open_source
 from bleepstore_transfer.run_report import Report
-from bleepstore_transfer.self_copies import check_import
+from bleepstore_transfer.self_copies import check_import, report_own_buckets
 from bleepstore_transfer.source_dialects import for_new_store
 from bleepstore_transfer.store_folders import is_data_directory, was_served
 from bleepstore_transfer.tree_source import TreeSource, has_only_objects
@@ -87,6 +87,8 @@ def _arrange(options: Namespace) -> None:
     if is_source:
         options.directory = None
         options.source = word
+    elif word.startswith(SCHEMES):
+        _check_directory(options)
 
 
 def run(options: Namespace) -> int:
@@ -252,7 +254,9 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         async with _sources(options) as new_source:
             if gateway is not None:
                 await check_import(options, services, new_source(Report.silent()))
-            async with _settings(options, services, report) as with_own_rules:
+            if options.verify and _is_from_server(options):
+            await report_own_buckets(options, services, _source(options, Report.silent()), report)
+        async with _settings(options, services, report) as with_own_rules:
                 await copy_source(options, services, report, new_source, with_own_rules)
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)

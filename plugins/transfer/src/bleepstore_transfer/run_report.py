@@ -46,7 +46,8 @@ class Report:
     """Findings, by kind."""
     omitted: int = 0
     """Settings of buckets that are not copied."""
-    has_faulty_omission: bool = False
+    faulty_omissions: int = 0
+    """Those of them that make the exit code 1."""
     identical: Tally | None = None
     """The objects that are the same as their source. ``None``: the command does not compare both sides."""
 
@@ -104,7 +105,7 @@ class Report:
 
     def add_omission(self, bucket: str, names: Sequence[str], remedy: str, *, is_fault: bool = False) -> None:
         """Print what is not copied of a bucket. ``is_fault``: it should be, so the exit code will be 1."""
-        self.has_faulty_omission |= is_fault
+        self.faulty_omissions += len(names) if is_fault else 0
         self.omitted += len(names)
         self._print("not copied", bucket, "", f"{', '.join(names)}: {remedy}", {"settings": names})
 
@@ -144,7 +145,7 @@ class Report:
 
     def _differences(self) -> dict[str, int]:
         planned = {kind: self.counts[kind] for kind in PLANNED if kind in self.counts}
-        omitted = {"not copied": self.omitted} if self.has_faulty_omission else {}
+        omitted = {"not copied": self.faulty_omissions} if self.faulty_omissions else {}
         return self.found | planned | omitted
 
     def _verdict(self, identical: Tally) -> str:
@@ -156,6 +157,7 @@ class Report:
     def finish(self, *, whole: bool = True, has_failed: bool = False) -> int:
         """Print the summary and return the exit code. ``whole``: the command was not interrupted."""
         identical = self.identical if whole else None
+        differs = identical is not None and self._differences()
         totals = {"objects": self.progress.objects, "bytes_read": self.progress.moved}
         if self.line is not None and self.json:
             omitted = {"not copied": self.omitted} if self.omitted else {}
@@ -165,11 +167,11 @@ class Report:
                 ended |= {"verified_objects": identical.objects, "verified_bytes": identical.size}
             self.line.say(json.dumps({"kind": "summary", **({} if whole else {"cut_off": True}), **ended}))
         elif self.line is not None:
-            self.line.say(f"{str(self).removesuffix(': clean')}: failed" if has_failed else str(self))
+            summary = str(self) if whole and not differs else str(self).removesuffix(": clean")
+            self.line.say(f"{summary}: failed" if has_failed else summary)
             if identical is not None:
                 self.line.say(self._verdict(identical))
-        differs = identical is not None and self._differences()
-        return FOUND if self.found or self.has_faulty_omission or differs else DONE
+        return FOUND if self.found or self.faulty_omissions or differs else DONE
 
 
 def _listed(counts: dict[str, int]) -> str:

@@ -7,22 +7,27 @@ from __future__ import annotations
 
 import re
 from argparse import Namespace
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 from urllib.parse import urlsplit
 
 from bleepstore.exchange import Services
+from bleepstore.s3.other_servers.replica_protocol import IDENTITY, identity
 from bleepstore.storage._cloud_bucket import CloudBucket, cloud_of
 from bleepstore.terminal import CommandFailed
 from bleepstore.upkeep.store_listing import all_buckets
 from bleepstore.upkeep.upstream_listing import gateway_of
 
 from bleepstore_transfer.import_sources import Source
-from bleepstore_transfer.s3_endpoint import SCHEME, BucketPrefix, Endpoint, parse_url
+from bleepstore_transfer.run_report import Report
+from bleepstore_transfer.s3_endpoint import SCHEME, BucketPrefix, Endpoint, Failed, endpoint_of, parse_url
 from bleepstore_transfer.store_markers import PRIVATE_FOLDER, gateway_at
 from bleepstore_transfer.tree_source import TreeSource
 
 _AWS_HOST = re.compile(r"s3[.-](?:[\w-]+\.)*amazonaws\.com")
 _ACCESS_POINT_SUFFIX = "-s3alias"
+SAME_BUCKET = "the source is this very bucket or its restored backup, which proves nothing: check --endpoint"
 
 
 async def check_import(options: Namespace, services: Services, source: Source) -> None:
@@ -34,12 +39,32 @@ async def check_import(options: Namespace, services: Services, source: Source) -
         _check_folder_import(options, services, names)
 
 
+async def report_own_buckets(options: Namespace, services: Services, source: Source, report: Report) -> None:
+    """Report if ``--verify`` would compare a bucket with itself, as when the endpoint is this store's."""
+    place = parse_url(options.source)
+    endpoint = endpoint_of(options)
+    endpoint.client.meta.events.register("before-call.s3.GetBucketVersioning", _ask_for_identity)
+    async for name in source.buckets(options.bucket):
+        bucket = await services.metadata.bucket(name)
+        if bucket is None:
+            continue
+        with suppress(Failed):
+            reply = await endpoint.call(endpoint.client.get_bucket_versioning, Bucket=place.bucket or name)
+            found = reply["ResponseMetadata"]["HTTPHeaders"].get(IDENTITY)
+            if found == identity(services.metadata.store_id, bucket.id):
+                report.add_finding("same bucket", name, "", SAME_BUCKET)
+
+
+def _ask_for_identity(params: dict[str, Any], **_: object) -> None:
+    params["headers"][IDENTITY] = "?"
+
+
 async def _check_server_import(options: Namespace, services: Services, source: Source) -> None:
     cloud = _cloud(services)
     if cloud is None:
         return
     place = parse_url(options.source)
-    endpoint = Endpoint(options)
+    endpoint = endpoint_of(options)
     async for name in source.buckets(options.bucket):
         source_bucket = place.bucket or name
         folder = cloud.full(f"{name}/")
@@ -90,7 +115,7 @@ async def check_export(options: Namespace, services: Services, exported: list[st
     folders.append(cloud.prefix + PRIVATE_FOLDER)
     if not any(written.startswith(folder) or folder.startswith(written) for folder in folders):
         return
-    endpoint = Endpoint(options)
+    endpoint = endpoint_of(options)
     for name in exported:
         bucket = place.bucket or name
         if await _is_backing_bucket(services, cloud, endpoint, bucket):
