@@ -255,8 +255,8 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
             if gateway is not None:
                 await check_import(options, services, new_source(Report.silent()))
             if options.verify and _is_from_server(options):
-            await report_own_buckets(options, services, _source(options, Report.silent()), report)
-        async with _settings(options, services, report) as with_own_rules:
+                await report_own_buckets(options, services, new_source(Report.silent()), report)
+            async with _settings(options, services, report) as with_own_rules:
                 await copy_source(options, services, report, new_source, with_own_rules)
     elif gateway is None:
         raise CommandFailed(NEEDS_SOURCE)
