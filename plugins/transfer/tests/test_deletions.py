@@ -101,7 +101,7 @@ def test_delete_keeps_everything_if_the_source_is_empty(place, tree, is_recreate
     shutil.rmtree(tree / "docs")
     if is_recreated:
         (tree / "docs").mkdir()
-    assert place.run("import", tree, *LAST_PASS).lines[-1] == "source and copy differ: 3 extra"
+    assert place.run("import", tree, *LAST_PASS).lines[-1].startswith("source and copy differ: 3 extra")
     assert len(place.keys("docs")) == 3
 
 

@@ -153,6 +153,7 @@ def test_mistyped_source_proves_nothing(old, shared_server):
     old.put("key")
     assert old.run(*LAST_PASS, path="/typo/").lines[-1] == "source and copy differ: 1 not found"
     assert old.run(*LAST_PASS, "--prefix", "typo").code == 1
+    assert "not found" in old.run("--replica", "--verify", "--into", "versions", path="/typo/").out
     own_store = shared_server.folder / "bleepstore-data"
     itself = (own_store, f"s3://{old.name}", "--endpoint", old.proxy.endpoint, "--verify")
     assert "differ: 1 same bucket" in run("import", *itself, environ=KEYS, status=1)
@@ -226,13 +227,14 @@ def test_missing_permission_that_hides_locks_or_tags_is_reported(old, query, nam
     assert f"not copied new: {name} of objects" in ran.out
 
 
-def test_hidden_locks_are_a_fault_if_the_store_expects_locks(old):
-    old.enable_locks()
+@pytest.mark.parametrize("has_locks", [True, False])
+def test_hidden_locks_fail_each_proof_unless_the_bucket_cannot_have_any(old, has_locks):
+    if has_locks:
+        old.enable_locks()
     old.put("key")
-    old.run("--settings")
     for query in ("?object-lock", "?legal-hold"):
         old.proxy.arm(refused(403, "AccessDenied"), times=ALWAYS, target=query)
-    assert old.run(*LAST_PASS).lines[-1].startswith("source and copy differ: ")
+    assert [old.run(*LAST_PASS).code for _ in range(2)] == [has_locks, has_locks]
 
 
 def test_hidden_tags_are_copied_when_the_credentials_can_read_them(old):

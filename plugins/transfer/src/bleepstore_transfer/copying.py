@@ -39,6 +39,7 @@ async def copy_source(
     source = open_source(report)
     names = await selected_buckets(options, source, report)
     source.locking_buckets = await locking_buckets(services)
+    source.needs_certainty = options.verify
     buckets: dict[str, BucketRecord | None] = {}
 
     async def bucket_of(name: str) -> BucketRecord | None:
@@ -96,17 +97,6 @@ async def copy_source(
             is_selected = not options.bucket or bucket.name in options.bucket
             if bucket.name in names or (is_selected and records.has(bucket.name)):
                 await extras.check(bucket, is_source_empty=await is_empty(bucket.name))
-    if options.verify and not (report.progress.objects or report.counts.get("deleted")):
-        _check_empty_folder(options, report)
-
-
-def _check_empty_folder(options: Namespace, report: Report) -> None:
-    """A mistyped folder or prefix must not pass for a finished migration. An empty bucket may."""
-    _, _, location = options.source.partition("://")
-    if options.prefix or "/" in location.strip("/"):
-        report.add_finding(
-            "not found", "*", options.prefix, f"{options.source} has no objects with this prefix"
-        )
 
 
 async def selected_buckets(options: Namespace, source: Source, report: Report) -> list[str]:

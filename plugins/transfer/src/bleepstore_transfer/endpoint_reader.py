@@ -150,8 +150,16 @@ class EndpointReader(Source):
                     "s3:GetObjectRetention and s3:GetObjectLegalHold, and run the import again"
                 )
                 is_fault = bool(has_locks) or bucket in self.locking_buckets
+                is_fault = is_fault or (self.needs_certainty and await self._has_versions(at))
                 self._report.add_omission(bucket, ["locks of objects"], remedy, is_fault=is_fault)
                 return
+
+    async def _has_versions(self, at: dict[str, str]) -> bool:
+        """Object lock needs versioning, which any reader can see."""
+        try:
+            return "VersionId" in await self._endpoint.call(self._endpoint.client.head_object, **at)
+        except Failed:
+            return False
 
     async def _is_denied(self, operation: Callable[..., Any], at: dict[str, str]) -> bool:
         try:

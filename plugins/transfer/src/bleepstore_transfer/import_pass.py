@@ -48,6 +48,7 @@ class ImportPass(Importer):
         self._records = records
         self._listed = listed
         self._comparer = Comparer(services, source, report, overwrite=self._overwrite)
+        self._begun: set[str] = set()
         self._damage = KnownDamage(services)
 
     async def prepare(self, bucket: BucketRecord, prefix: str) -> None:
@@ -90,6 +91,10 @@ class ImportPass(Importer):
         if bucket is None:
             self._report.count("to import")
             return
+        if bucket.name not in self._begun:
+            self._begun.add(bucket.name)
+            if await self._source.has_unlisted_locks(bucket.name) is None:
+                await self._source.hides_tags(item)  # reports hidden locks, even if no object is read
         described = item.described
         if (described is None or _is_plain(described)) and self._listed.is_settled(item):
             self._count_here(item)

@@ -143,6 +143,8 @@ class Source(ItemReader):
     is_folder = False
     locking_buckets: Collection[str] = ()
     """The import sets this to the buckets of the store that have object lock, and so expect locks."""
+    needs_certainty = False
+    """The import sets this for ``--verify``, which fails if the source may be hiding locks."""
 
     @abstractmethod
     def buckets(self, only: Collection[str]) -> AsyncIterator[str]:

@@ -239,11 +239,14 @@ async def _import_from_plugin(
     if services is not None:
         await _prepare(options, services)
     await import_source(options, source, services, report)
+    _report_if_mistyped(options, report)
 
 
 async def _import(options: Namespace, services: Services, report: Report) -> None:
     gateway = gateway_of(services)
     await _prepare(options, services)
+    if options.verify and _is_from_server(options):
+        await report_own_buckets(options, services, _source(options, Report.silent()), report)
     if options.replica:
         from bleepstore_transfer.replica_import import check_store, import_replicas
 
@@ -254,8 +257,6 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         async with _sources(options) as new_source:
             if gateway is not None:
                 await check_import(options, services, new_source(Report.silent()))
-            if options.verify and _is_from_server(options):
-                await report_own_buckets(options, services, new_source(Report.silent()), report)
             async with _settings(options, services, report) as with_own_rules:
                 await copy_source(options, services, report, new_source, with_own_rules)
     elif gateway is None:
@@ -268,8 +269,22 @@ async def _import(options: Namespace, services: Services, report: Report) -> Non
         )
     else:
         await adopt_all(options, upstream_of(services, gateway, report, options.bucket), report)
+    _report_if_mistyped(options, report)
     if options.claim and report.found:  # the exit code would suggest a failure
         print_error("the claim has succeeded: the findings concern only single objects")
+
+
+def _report_if_mistyped(options: Namespace, report: Report) -> None:
+    """A wrong prefix or an unmounted folder must not pass for a finished migration. An empty bucket may."""
+    if not options.verify or options.source is None or report.progress.objects or "deleted" in report.counts:
+        return
+    if options.source.startswith(SCHEMES):
+        is_suspect = "/" in options.source.partition("://")[2].strip("/")
+    else:
+        is_suspect = not any(Path(options.source).iterdir())
+    if is_suspect or options.prefix:
+        detail = f"{options.source} has no objects" + (" with this prefix" if options.prefix else "")
+        report.add_finding("not found", "*", options.prefix, detail)
 
 
 async def _preview(options: Namespace, _: None, report: Report) -> None:

@@ -66,6 +66,7 @@ async def import_replicas(
         await _check_versioning(services, await services.metadata.bucket(name))
 
     source.locking_buckets = await locking_buckets(services)
+    source.needs_certainty = options.verify
 
     async def sizes(silent: Report) -> AsyncIterator[int]:
         counted = VersionSource(endpoint_of(options), place, options.into, silent)
