@@ -76,7 +76,7 @@ def test_import_interrupted_many_times_completes(make_place, tree, number):
             last_line = err.splitlines()[-1]
             assert last_line.startswith("bleepstore: interrupted")
             assert "same command" in last_line
-            assert out == "" or out.splitlines()[-1].endswith("clean")
+            assert ":" not in out  # it has no findings, and does not claim to be clean
         if place.folder.joinpath("metadata.db").exists():
             there = {f"photos/{key}": data for key, (_, data) in place.contents("photos").items()}
             assert there.items() <= files(tree).items()  # no file is incomplete
@@ -161,7 +161,8 @@ def test_interrupted_import_reports_what_it_has_done(cloud, upstream):
     (line,) = ran.err.splitlines()
     assert line.startswith("bleepstore: interrupted")
     assert "same command" in line
-    assert ran.lines[-1].endswith(": clean")
+    assert ran.lines[-1].split()[1].startswith("object")
+    assert "clean" not in ran.out
     assert signal.getsignal(signal.SIGINT) in (signal.SIG_DFL, signal.default_int_handler)
     assert cloud.run("import").code == 0
     assert len(cloud.keys("photos")) == 40

@@ -187,7 +187,7 @@ class Moving:
             (tree / name).write_bytes(body)
         code, lines = self._run("import", str(tree), "--verify")
         assert code == 0, lines
-        assert lines[-1].endswith(f"{len(TREE)} imported: clean"), lines
+        assert lines[-2].endswith(f"{len(TREE)} imported: clean"), lines
         for name, body in TREE.items():
             guess = {".txt": "text/plain", ".json": "application/json"}.get(
                 Path(name).suffix, "binary/octet-stream"

@@ -119,7 +119,7 @@ def test_everything_moves_in_from_another_server_and_out_again(name: str, tmp_pa
         assert code == 0, lines
         assert said_wrong == "", lines
         # SeaweedFS disables ACLs in new buckets, as AWS does.
-        assert lines[-1].endswith(f"5 imported: {'1 not copied' if name == 'seaweedfs' else 'clean'}")
+        assert lines[-2].endswith(f"5 imported: {'1 not copied' if name == 'seaweedfs' else 'clean'}")
         run(tmp_path / "server", "import", "s3://photos", "--settings", *where, source.url)
         code, lines, _ = run(tmp_path / "server", "import", "s3://photos", *where, source.url)
         assert code == 0

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import re
 import time
 from argparse import Namespace
 from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterator
@@ -28,9 +27,6 @@ from bleepstore_transfer.read_ahead import read_ahead
 from bleepstore_transfer.run_report import ObjectFault, Report
 from bleepstore_transfer.s3_endpoint import AT_ONCE
 from bleepstore_transfer.store_markers import MARKER_BYTES, PRIVATE_FOLDER, SKIPPED_FOLDER, store_id_in
-
-_CREDENTIALS = re.compile(r"(?<=://)[^?]*@|[?;].*", re.DOTALL)
-"""The parts of a refused URL that can have a password, a key or a signature."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -287,7 +283,10 @@ def _backend(options: Namespace, bucket: str) -> CloudBucket:
     try:
         spec, place = read_url(options.source, installed, settings.plugins.disabled)
     except ValueError as error:
-        raise CommandFailed(f"{_CREDENTIALS.sub('', options.source)}: {error}") from None
+        # The other parts of a refused URL can have a password, a key or a signature.
+        scheme, _, rest = options.source.partition("://")
+        place_only = rest.partition("?")[0].rpartition("@")[2].partition(";")[0]
+        raise CommandFailed(f"{scheme}://{place_only}: {error}") from None
     shape: Any = spec.section
     section = shape(**place, endpoint=options.endpoint or "", as_bucket=bucket, read_only=True)
     log = logging.getLogger(f"bleepstore.{spec.name}")
