@@ -188,6 +188,11 @@ class MetadataEngine(EventReads, UsageReads, VersionReads, ABC):
         return False
 
     @property
+    def may_miss_revocations(self) -> bool:
+        """Whether this node must not trust its copy of the users, keys, policies and ACLs."""
+        return False
+
+    @property
     def runs_store_tasks(self) -> bool:
         """Whether this process runs the background tasks that run only once for the whole store.
 

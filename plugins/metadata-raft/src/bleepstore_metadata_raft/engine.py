@@ -231,6 +231,11 @@ class RaftEngine(SqliteEngine):
         return self._horizon.is_catching_up or self._refuses_without_contact
 
     @property
+    def may_miss_revocations(self) -> bool:
+        """Whether this node must not trust its copy of the users, keys, policies and ACLs."""
+        return self._cluster.cut_off == "refuse" and self.is_cut_off
+
+    @property
     def _refuses_without_contact(self) -> bool:
         return self._cluster.cut_off == "refuse" and not is_recent(self._horizon.current_at)
 
