@@ -13,8 +13,7 @@ from signal import SIGCONT, SIGSTOP
 import asyncpg
 import pytest
 from bleepstore_metadata_raft.log.log_contract import Generation
-from bleepstore_metadata_raft.membership.members import Member, Membership
-from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.startup.log_recovery import ask_position
 
 from tests.modes.cluster.log_damage import block_sizes, cut_blocks, flip_bit, log_folder
@@ -131,10 +130,9 @@ def test_restarted_log_begins_without_a_node_that_fails_during_the_restart(tmp_p
         start(damaged, behind)
         wait_for_result((damaged, behind))
         host = damaged.settings["cluster"]["bind_addr"]
-        secret = damaged.settings["cluster"]["secret"]
 
         async def begin_with_three_copies() -> None:
-            asking = Client(Membership(Member("tests", "")), secret.encode())
+            asking = damaged.internal_client()
             position = await ask_position(asking, Member("", host))
             generation = Generation(number=1, first=position.applied + 1, seq=position.seq, copies=3)
             await asking.ask(Member(position.id, host), "POST", "/log", asdict(generation))

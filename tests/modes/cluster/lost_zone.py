@@ -52,7 +52,9 @@ def lose_zone(nodes: Sequence[Node]) -> None:
     cluster: Any = nodes[2].settings["cluster"]
     peers = tuple(cluster["peers"])
     secret = Secret(cluster["secret"])
-    group = meta_group(ClusterSettings(bind_addr=nodes[2].address, peers=peers, secret=secret))
+    group = meta_group(
+        ClusterSettings(bind_addr=nodes[2].address, peers=peers, secret=secret), nodes[2].nats_tls()
+    )
     assert group is not None
     wait_for(lambda: not asyncio.run(group.quorum(())).has_leader, "servers without a leader", PATIENCE)
 

@@ -6,8 +6,6 @@ from functools import partial
 
 import pytest
 from bleepstore.storage import Unavailable
-from bleepstore_metadata_raft.membership.members import Member, Membership
-from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.replication.stored_node import is_own_store
 from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy
 
@@ -184,7 +182,7 @@ def test_node_copies_no_metadata_from_a_restored_copy_of_its_store(tmp_path):
         start_together(strangers)
 
         async def copy_from(source):
-            asking = Client(Membership(Member("tests", "")), b"torture")
+            asking = source.internal_client()
             is_source = partial(is_own_store, members[0].data / "metadata.db")
             with closing(asking):
                 await fetch_copy(asking, [source.address], tmp_path / "copy", wait=False, is_source=is_source)

@@ -113,7 +113,7 @@ def test_rolling_upgrade_under_writes_loses_and_refuses_nothing(tmp_path: Path, 
         for one, (key, body) in zip(cycle(clients), objects.items()):
             assert one.get_object(Bucket="bucket", Key=key)["Body"].read() == body
         wait_for(lambda: nodes[0].tables() == nodes[1].tables() == nodes[2].tables(), "equal tables")
-        assert bool(problems(nodes[0], "log-not-encrypted")) == uses_tls
+        assert problems(nodes[0], "cluster-not-encrypted")
         check_no_transfer_was_refused(nodes)
 
 

@@ -36,7 +36,7 @@ REFUSED = {
     "node id": (node(node_id="my node"), "cluster.node_id: must be one word"),
     "no database for the log": (node(log="postgres"), "cluster.dsn: must be set"),
     "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
-    "TLS for the log without a certificate": (node(tls={"log": True}), "cluster.tls.log: "),
+    "encryption on and off": (node(encrypt=False, tls={"log": True}), "cluster.encrypt: "),
     "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),
     "copies": (
         node({"storage": {"replicas": 2, "sync": 3}}),
@@ -157,7 +157,7 @@ def shared_file(sections: dict | None = None, **cluster: object) -> dict:
     [
         (shared_file(), "address and ports"),
         (shared_file(peers=[], secret=""), "cluster.secret"),
-        (shared_file(tls={"log": True}), "cluster.tls"),
+        (shared_file(encrypt=True, tls={"key": "node.key"}), "cluster.tls"),
     ],
 )
 def test_shared_file_without_address_passes_with_a_note_but_does_not_serve(sections, unchecked):
@@ -199,12 +199,6 @@ def test_both_commands_refuse_a_certificate_that_the_log_cannot_use(tmp_path):
     refusal = run("config", "check", "c.yaml", status=2)
     assert "not name this node" in refusal
     assert run("serve", "--config", "c.yaml", status=2) == refusal
-
-
-def test_tls_without_the_log_is_a_warning(tmp_path):
-    files = issue(["127.0.0.2"]).write(tmp_path / "tls")
-    write(node(bind_addr="127.0.0.2:9100", secret="shared", tls={**files, "log": False}))
-    assert "set cluster.tls.log" in run("config", "check", "--strict", "c.yaml", status=2)
 
 
 def test_missing_key_file_of_a_node_is_a_warning():

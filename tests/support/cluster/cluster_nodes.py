@@ -16,14 +16,17 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TypeVar
 
+from bleepstore.secret import Secret
 from bleepstore.sqlite.checksums.verification import find_damaged_rows
 from bleepstore.sqlite.ddl.checksum_tables import CHECKSUMMED
 from bleepstore.sqlite.schema import connect
 from bleepstore.storage import StorageFault
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
 from bleepstore_metadata_raft.membership.members import Member, Membership
-from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.tls import client_context
-from bleepstore_metadata_raft.settings import TlsSettings
+from bleepstore_metadata_raft.network.internal_http.client import Client, cluster_client
+from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
+from bleepstore_metadata_raft.startup.encryption_mode import encrypts
+from bleepstore_metadata_raft.startup.node_tls import certificate_path
 from bleepstore_metadata_raft.status.cluster_status import cluster_status
 
 from tests.support.cluster import planted_faults, shifted_clock
@@ -160,15 +163,30 @@ class Node(ServerProcess):
         else:
             self.disk.wipe()
 
+    def internal_client(self) -> Client:
+        """A client for internal HTTP, like that of a command on this node."""
+        section: Any = self.settings["cluster"]
+        tls = section.get("tls", {})
+        cluster = ClusterSettings(
+            secret=Secret(section["secret"]),
+            encrypt=section.get("encrypt"),
+            tls=TlsSettings(certificate=tls.get("certificate"), log=tls.get("log", False)),
+        )
+        is_encrypted = encrypts(cluster, self.directory / "data" / "metadata.db")
+        return cluster_client(Membership(Member("tests", "")), cluster, is_encrypted=is_encrypted)
+
+    def nats_tls(self) -> NatsTls:
+        """What a client of the NATS servers needs, from the certificate that this node has issued."""
+        path = certificate_path(self.directory / "data" / "metadata.db")
+        return NatsTls(TlsSettings(certificate=path, key=path), "", is_derived=True)
+
     def status(self) -> dict[str, Any]:
         """What ``bleepstore cluster status`` says; nothing where it gets no answer."""
         cluster: Any = self.settings["cluster"]
         known = [Member("", address) for address in (cluster["bind_addr"], *cluster["peers"])]
 
-        tls = client_context(TlsSettings(certificate=cluster.get("tls", {}).get("certificate")))
-
         async def ask() -> dict[str, Any]:
-            asking = Client(Membership(Member("tests", "")), cluster["secret"].encode(), tls)
+            asking = self.internal_client()
             try:
                 return asdict(await cluster_status(asking, known))
             except StorageFault:
@@ -300,6 +318,10 @@ def running(
         node.known_level = level
     for node, site in zip(nodes, sites, strict=False):
         node.set_site(**site)
+    # Earlier releases found an unencrypted cluster.
+    joining_old = [node.settings["cluster"] for node in nodes if any(codes) and not node.code]
+    for section in joining_old:
+        section["encrypt"] = False
     try:
         for node in nodes:
             node.prelude += prelude
@@ -307,6 +329,8 @@ def running(
             node.launch()
         for node in nodes:
             node.wait_until_ready()
+        for section in joining_old:
+            del section["encrypt"]  # a member keeps its mode, and earlier releases refuse the setting
         yield nodes
     finally:
         for node in nodes:

@@ -62,8 +62,7 @@ from bleepstore_metadata_raft.membership.node_identity import (
 )
 from bleepstore_metadata_raft.membership.node_site import Site
 from bleepstore_metadata_raft.membership.roster import Roster
-from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.tls import client_context
+from bleepstore_metadata_raft.network.internal_http.client import cluster_client
 from bleepstore_metadata_raft.network.key_requests import ask_to_unwrap
 from bleepstore_metadata_raft.network.node_discovery import Discovery
 from bleepstore_metadata_raft.network.start_wait import StartWait
@@ -80,10 +79,17 @@ from bleepstore_metadata_raft.replication.stored_node import is_own_store, store
 from bleepstore_metadata_raft.replication.writer import LogWriter
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.startup.damaged_database import DatabaseRepair, open_or_set_aside
-from bleepstore_metadata_raft.startup.log_kinds import has_old_log_server, refuses
+from bleepstore_metadata_raft.startup.encryption_mode import (
+    encrypts,
+    has_joined,
+    record_mode,
+    record_when_proven,
+)
+from bleepstore_metadata_raft.startup.log_kinds import has_old_log_server, log_mismatch
 from bleepstore_metadata_raft.startup.log_recovery import LogRecovery
 from bleepstore_metadata_raft.startup.log_start import LogStart, starting_identity
 from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy, read_copy, remove_copies
+from bleepstore_metadata_raft.startup.node_tls import NodeTls, load_tls
 from bleepstore_metadata_raft.startup.start_check import INTERVAL, StartCheck
 from bleepstore_metadata_raft.startup.waiting_server import WaitingServer
 from bleepstore_metadata_raft.status.cluster_status import Answer, own_status
@@ -145,9 +151,11 @@ class RaftEngine(SqliteEngine):
         self._next_sync = 0.0
         self._log_zones = LogZones()
         self._polling: asyncio.Task[None] | None = None
-        secret = cluster.secret.reveal().encode()
-        tls = client_context(cluster.tls)
-        self.client = Client(self.membership, secret, tls)
+        self.is_encrypted = encrypts(cluster, path)
+        """Whether this node encrypts all traffic with the others."""
+        self.tls: NodeTls
+        """Only the process with the writer role has this attribute."""
+        self.client = cluster_client(self.membership, cluster, is_encrypted=self.is_encrypted)
         """The client for requests to other nodes."""
         self._contact = Contact(self.client)
         self._start_check: StartCheck | None = None
@@ -401,14 +409,23 @@ class RaftEngine(SqliteEngine):
             self._horizon.lease_end = 0
             self._horizon.is_catching_up = True
 
+        is_new = not has_joined(self._path)
+        if is_new and stored_node(self._path).is_damaged:
+            # With an identity, this node could not be told from a member that does not encrypt.
+            record_mode(self._path, is_encrypted=self.is_encrypted)
+
         # Ask the running nodes first, so that a node that they refuse writes nothing to the log.
         self._identity = starting_identity(self._path, self._cluster.node_id)
         await self._discovery.find_own_entries()
         others = self.other_addresses
         if self._start_check is None:
-            refuses_password = partial(refuses, self._cluster)
-            is_old = partial(has_old_log_server, self._cluster)
-            self._start_check = StartCheck(self.client, self._identity, others, refuses_password, is_old)
+            address = self.membership.me.address
+            self.tls = await load_tls(self._cluster, self._path, address, is_encrypted=self.is_encrypted)
+            mismatch = partial(log_mismatch, self._cluster, self.tls.nats)
+            is_old = partial(has_old_log_server, self._cluster, self.tls.nats)
+            self._start_check = StartCheck(
+                self.client, self._identity, others, mismatch, is_old, has_joined=not is_new
+            )
         await self._start_check.check(asks_itself=self._is_starting, is_starting=self._is_starting)
 
         if self._log is None:
@@ -417,10 +434,14 @@ class RaftEngine(SqliteEngine):
                 identity=self._identity,
                 database=self._path,
                 client=self.client,
+                tls=self.tls,
                 discovery=self._discovery,
                 start_check=self._start_check,
             ).make_log()
             await self._log.start()
+        if is_new:
+            # The writer makes this node a member, and a member without a record would use plain text.
+            record_mode(self._path, is_encrypted=self.is_encrypted)
 
         if self._is_starting:
             # A damaged database is replaced by an empty one, if another node confirms that this is a member.
@@ -433,6 +454,8 @@ class RaftEngine(SqliteEngine):
             self.recovery = LogRecovery(writer, self._log, self.client, self._path, others, self._report_halt)
             repair = DatabaseRepair(writer, self._path, self._fetch)
             writer.run_until_stop(self.recovery.run(), repair.run(), self.hold_limit.run())
+            if self.is_encrypted:
+                writer.run_until_stop(record_when_proven(self._path, self.client, lambda: self.has_lease))
             await self._join(writer, self._start_check)
             await repair.before_start()
         except BaseException:
@@ -447,7 +470,7 @@ class RaftEngine(SqliteEngine):
         """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
         joining = asyncio.create_task(writer.joined(), name="joining")
         wait = StartWait()
-        server = WaitingServer(self._cluster, wait)
+        server = WaitingServer(self._cluster, self.tls.http, wait)
         # A node that may found (create) the log answers `cluster status` once the log is overdue.
         answers_at = monotonic() + FOUNDING_TIME if self._may_found else math.inf
         try:

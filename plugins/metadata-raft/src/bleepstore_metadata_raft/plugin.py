@@ -65,13 +65,13 @@ class RaftSpec(MetadataSpec):
     """The core calls these methods at the start of a server: see ``bleepstore.cli.cluster_spec``."""
 
     def check(self, settings: Settings) -> Iterable[str]:
-        from bleepstore_metadata_raft.network.internal_http.tls import check_tls, tls_warnings
+        from bleepstore_metadata_raft.network.internal_http.tls import check_tls
         from bleepstore_metadata_raft.settings_check import check_cluster, peer_warnings
 
         check_cluster(settings)
         cluster: ClusterSettings = settings.sections["cluster"]
         check_tls(cluster)
-        return [*peer_warnings(cluster), *tls_warnings(cluster)]
+        return peer_warnings(cluster)
 
     def complete_shared_file(self, settings: Settings) -> tuple[Settings, list[str]]:
         from bleepstore_metadata_raft.settings_check import complete_shared_file
@@ -132,7 +132,7 @@ class RaftPlugin:
         from bleepstore_metadata_raft.problems.node_problems import LogCopies, service_problems
         from bleepstore_metadata_raft.problems.other_stores import other_store_problems
         from bleepstore_metadata_raft.problems.site_problems import site_problems
-        from bleepstore_metadata_raft.problems.tls_problems import certificate_check
+        from bleepstore_metadata_raft.problems.tls_problems import certificate_check, encryption_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
@@ -140,6 +140,7 @@ class RaftPlugin:
             ProblemCheck(name="stores of the peers", run=other_store_problems),
             ProblemCheck(name="copies of files", run=file_problems),
             ProblemCheck(name="weights and zones", run=site_problems),
+            ProblemCheck(name="encryption between nodes", run=encryption_problems),
         ]
         if (certificate := context.settings.sections["cluster"].tls.certificate) is not None:
             checks.append(certificate_check(certificate))

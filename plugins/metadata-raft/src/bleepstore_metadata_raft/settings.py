@@ -29,15 +29,12 @@ class TlsSettings:
     """Section ``cluster.tls``."""
 
     certificate: Path | None = setting(
-        None, "PEM file with this node's certificate and all certificates that it trusts. Enables TLS."
+        None,
+        "PEM file with this node's certificate and all certificates that it trusts. By default, the nodes "
+        "derive their certificates from cluster.secret.",
     )
     key: Path | None = setting(None, "PEM file with this node's private key.")
-    log: bool = setting(
-        False,
-        "Also encrypt Raft log traffic, which contains keys and small objects. The certificate must then "
-        "name this node and be valid for both server and client authentication. Change this on all nodes at "
-        "the same time.",
-    )
+    log: bool = setting(False, "true has the same effect as cluster.encrypt: true.")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,7 +74,15 @@ class ClusterSettings:
         "different zones. By default, each node is its own zone.",
     )
     secret: Secret = setting(
-        lambda: Secret(""), "Shared secret that the nodes use to authenticate to each other."
+        lambda: Secret(""),
+        "Shared secret with which the nodes authenticate each other and encrypt their traffic. It must be "
+        "long and random.",
+    )
+    encrypt: bool | None = setting(
+        None,
+        "Whether all traffic between nodes is encrypted. By default, a member keeps its mode, and new nodes "
+        "and commands encrypt. true: encrypt an existing cluster; set it on all nodes at the same time. "
+        "false: let a new node or a command connect to an unencrypted cluster.",
     )
     log: Literal["nats", "postgres"] = setting(
         "nats",
@@ -87,7 +92,7 @@ class ClusterSettings:
     dsn: Secret = setting(
         lambda: Secret(""), "postgresql://user:password@host/database, if log is 'postgres'."
     )
-    tls: TlsSettings = setting(TlsSettings, "TLS between nodes.")
+    tls: TlsSettings = setting(TlsSettings, "Your own certificates for the traffic between nodes.")
     consistency: Literal["eventual", "strong"] = setting(
         "eventual",
         "'strong': every read reflects all writes that any node has acknowledged. With 'eventual', a request "
@@ -115,8 +120,15 @@ class ClusterSettings:
         "Objects up to this size in bytes are stored in the Raft log with their metadata. 0 disables this.",
     )
 
+    @property
+    def demands_encryption(self) -> bool:
+        """Whether even a member of an unencrypted cluster must encrypt."""
+        return bool(self.encrypt) or self.tls.log
+
     def __post_init__(self) -> None:
-        """Check ``weight``, ``heal_after`` and ``zone``. Raises ValueError."""
+        """Check ``encrypt``, ``weight``, ``heal_after`` and ``zone``. Raises ValueError."""
+        if self.encrypt is False and self.tls.log:
+            raise ValueError("encrypt: is false, but cluster.tls.log is true; remove one of them")
         if not 1 <= self.weight <= MAX_WEIGHT:
             hint = "; to empty a node, run `bleepstore cluster drain`" if self.weight == 0 else ""
             raise ValueError(f"weight: expected 1 to {MAX_WEIGHT}, found {self.weight}{hint}")

@@ -1,4 +1,4 @@
-"""With ``cluster.tls.log``, neither a NATS server nor a client of ours continues in plain text."""
+"""With encryption, neither a NATS server nor a client of ours continues in plain text."""
 
 import asyncio
 import contextlib
@@ -13,7 +13,7 @@ from bleepstore_metadata_raft.log.nats.nats_connection import close, connect, re
 from bleepstore_metadata_raft.log.nats.nats_greeting import TlsWatch, VerifiableRoutes
 from bleepstore_metadata_raft.log.nats.nats_server import USER, NatsServer
 from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
-from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
+from bleepstore_metadata_raft.settings import TlsSettings
 
 from tests.support.cluster.node_certificates import issue
 from tests.support.ports import free_port
@@ -25,8 +25,8 @@ PASSWORD = "the-password"
 
 def make_tls(folder, own=None, *trusted):
     section = (own or issue(["localhost"])).write(folder, *trusted)
-    files = TlsSettings(certificate=Path(section["certificate"]), key=Path(section["key"]), log=True)
-    return NatsTls(ClusterSettings(bind_addr="127.0.0.1:1", tls=files))
+    files = TlsSettings(certificate=Path(section["certificate"]), key=Path(section["key"]))
+    return NatsTls(files, "localhost")
 
 
 @contextlib.asynccontextmanager
@@ -128,5 +128,5 @@ async def test_watch_finds_the_servers_with_the_other_setting(tmp_path, monkeypa
             task.cancel()
         await asyncio.wait(tasks)
     assert [watch.differing for watch in watches] == [[servers[1]], [servers[0]]]
-    assert re.search(f"true on this node .*false .*{re.escape(servers[1])}", caplog.text)
-    assert re.search(f"false on this node .*true .*{re.escape(servers[0])}", caplog.text)
+    assert re.search(f"this node encrypts .*{re.escape(servers[1])}", caplog.text)
+    assert re.search(f"this node does not encrypt .*{re.escape(servers[0])}", caplog.text)

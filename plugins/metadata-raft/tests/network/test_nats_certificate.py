@@ -1,15 +1,16 @@
-"""The certificates that a node refuses with ``cluster.tls.log``, and the name under which it is verified."""
+"""The certificates that a node refuses for the log, and the name under which it is verified."""
 
+import asyncio
 import socket
 from pathlib import Path
 
 import pytest
 from bleepstore.secret import Secret
 from bleepstore.settings import ConfigError
-from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
 from bleepstore_metadata_raft.network import ip_addresses, node_hosts
-from bleepstore_metadata_raft.network.internal_http.tls import check_tls, tls_warnings
+from bleepstore_metadata_raft.network.internal_http.tls import check_tls
 from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
+from bleepstore_metadata_raft.startup.node_tls import load_tls
 from cryptography import x509
 
 from tests.support.cluster.node_certificates import issue, run_remedy
@@ -49,6 +50,10 @@ def settings(section, node):
     return ClusterSettings(tls=tls, **node)
 
 
+def load(cluster, *, is_encrypted=True):
+    return asyncio.run(load_tls(cluster, Path("unused.db"), cluster.bind_addr, is_encrypted=is_encrypted))
+
+
 @pytest.mark.parametrize(
     ("node", "names", "changed_hosts", "expected"),
     [
@@ -72,7 +77,7 @@ def test_node_is_verified_under_a_host_that_leads_to_it(
     hosts.update(changed_hosts)
     cluster = settings(issue(names).write(tmp_path), node)
     check_tls(cluster)
-    assert NatsTls(cluster).own_host() == expected
+    assert load(cluster).nats.own_host == expected
 
 
 @pytest.mark.parametrize("addresses", [[], ["127.0.1.1"]])
@@ -87,7 +92,7 @@ def test_certificate_without_usages_of_an_authority_needs_only_the_name_of_its_n
     expired = issue(is_authority=True, days=(-9, -1))
     authority = issue(is_authority=True, usages=())
     section = issue(["node-1"], issuer=authority, usages=()).write(tmp_path, expired, authority)
-    assert NatsTls(settings(section, REFERENCE)).own_host() == "node-1"
+    assert load(settings(section, REFERENCE)).nats.own_host == "node-1"
 
 
 def issued_by(**options):
@@ -131,11 +136,11 @@ def test_unfit_certificate_is_refused_with_a_command_that_replaces_it(tmp_path, 
     check_tls(cluster)
 
 
-@pytest.mark.parametrize("files", [{}, {"certificate": Path("cluster.pem")}, {"key": Path("cluster.key")}])
-def test_log_without_both_files_is_refused(files):
+@pytest.mark.parametrize("files", [{"certificate": Path("cluster.pem")}, {"key": Path("cluster.key")}])
+def test_one_file_without_the_other_is_refused(files):
     cluster = ClusterSettings(tls=TlsSettings(log=True, **files))
-    for use in (check_tls, NatsTls):
-        with pytest.raises(ConfigError, match=r"^cluster.tls.log: needs a certificate"):
+    for use in (check_tls, load):
+        with pytest.raises(ConfigError, match=r"^cluster.tls.\w+: must be set"):
             use(cluster)
 
 
@@ -143,7 +148,7 @@ def test_missing_files_pass_the_check_and_stop_the_node():
     cluster = settings({"certificate": "cluster.pem", "key": "cluster.key"}, REFERENCE)
     check_tls(cluster)
     with pytest.raises(ConfigError, match="No such file"):
-        NatsTls(cluster)
+        load(cluster)
 
 
 def test_log_in_postgres_needs_tls_in_the_dsn_and_no_names(tmp_path):
@@ -154,11 +159,11 @@ def test_log_in_postgres_needs_tls_in_the_dsn_and_no_names(tmp_path):
     check_tls(settings(section, {"log": "postgres", "dsn": Secret(f"{dsn}?sslmode=verify-full")}))
 
 
-def test_any_certificate_is_accepted_without_the_setting_and_gives_a_warning(tmp_path):
+def test_unfit_certificate_serves_an_unencrypted_member_and_stops_a_new_node(tmp_path):
     section = issue(usages=[x509.OID_SERVER_AUTH]).write(tmp_path)
     tls = TlsSettings(certificate=Path(section["certificate"]), key=Path(section["key"]))
-    check_tls(ClusterSettings(tls=tls, **REFERENCE))
-    (warning,) = tls_warnings(ClusterSettings(tls=tls))
-    assert "set cluster.tls.log" in warning
-    for cluster in (ClusterSettings(), ClusterSettings(tls=tls, log="postgres"), settings(section, {})):
-        assert not tls_warnings(cluster)
+    cluster = ClusterSettings(tls=tls, **REFERENCE)
+    check_tls(cluster)
+    assert load(cluster, is_encrypted=False).http is not None
+    with pytest.raises(ConfigError, match=r"lacks the extendedKeyUsage .* set cluster\.encrypt: false"):
+        load(cluster)

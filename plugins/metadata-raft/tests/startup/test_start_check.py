@@ -51,8 +51,8 @@ async def check(
     async def addresses() -> list[str]:
         return [f"{name}:1" for name in peers]
 
-    async def refuses(address: str) -> bool:
-        return address.partition(":")[0] in refusing_logs
+    async def refuses(address: str) -> OtherSecret | None:
+        return REFUSES if address.partition(":")[0] in refusing_logs else None
 
     async def has_old_log(address: str) -> bool:
         return address.partition(":")[0] in old_logs
@@ -106,8 +106,8 @@ async def test_member_refused_by_most_members_has_wrong_secret_although_other_pe
     async def addresses() -> list[str]:
         return [f"{name}:1" for name in "abcde"]
 
-    async def refuses(address: str) -> bool:
-        return False
+    async def is_silent(address: str) -> None:
+        return None
 
     with pytest.raises(MetadataFailed, match=r"cluster\.secret: differs"):
-        await StartCheck(client, ME, addresses, refuses, refuses).check(asks_itself=False)
+        await StartCheck(client, ME, addresses, is_silent, is_silent).check(asks_itself=False)

@@ -14,12 +14,12 @@ from bleepstore.terminal import CommandFailed, format_duration
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import Site
 from bleepstore_metadata_raft.membership.old_nodes import old_nodes_message
-from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.client import Client, cluster_client
 from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
-from bleepstore_metadata_raft.network.internal_http.tls import client_context
 from bleepstore_metadata_raft.network.node_discovery import ANY, join_address, split_address
 from bleepstore_metadata_raft.replication.log_zones import large_zone_warnings
 from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.startup.encryption_mode import encrypts
 from bleepstore_metadata_raft.status.cluster_status import (
     ANSWER_TIMEOUT,
     ClusterStatus,
@@ -48,9 +48,8 @@ def client_of(settings: Settings) -> Iterator[tuple[Client, Sequence[Member]]]:
     """A client, and the nodes in the configuration. Raises CommandFailed for the errors of nodes."""
     check_engine(settings)
     cluster: ClusterSettings = settings.sections["cluster"]
-    secret = cluster.secret.reveal().encode()
-    tls = client_context(cluster.tls)
-    client = Client(Membership(Member("operator", "")), secret, tls)
+    is_encrypted = encrypts(cluster, settings.sections["metadata.raft"].path)
+    client = cluster_client(Membership(Member("operator", "")), cluster, is_encrypted=is_encrypted)
     try:
         yield client, _known_nodes(cluster)
     except StorageFault as fault:

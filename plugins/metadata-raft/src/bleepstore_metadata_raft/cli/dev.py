@@ -23,6 +23,7 @@ from typing import Any
 import yaml
 from bleepstore import __version__
 from bleepstore.interprocess import system
+from bleepstore.secret import Secret
 from bleepstore.settings import DEFAULT_ACCESS_KEY, DEFAULT_SECRET_KEY
 from bleepstore.storage import StorageFault
 from bleepstore.terminal import DONE, CommandFailed, LiveLines, print_result, table
@@ -30,7 +31,9 @@ from bleepstore.turns import cancel_all
 
 from bleepstore_metadata_raft.log.nats.child_process import start_child
 from bleepstore_metadata_raft.membership.members import Member, Membership
-from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.client import cluster_client
+from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.startup.encryption_mode import encrypts
 from bleepstore_metadata_raft.status.cluster_status import ClusterStatus, cluster_status
 
 HOST = "127.0.0.1"
@@ -184,8 +187,10 @@ def _introduction(nodes: Sequence[Node]) -> Sequence[str]:
 
 async def _watch(nodes: Sequence[Node]) -> None:
     """Show the state of the nodes: continuously on a terminal, and otherwise after each change."""
-    cluster = nodes[0].settings["cluster"]
-    client = Client(Membership(Member("cluster-dev", "")), cluster["secret"].encode())
+    section = nodes[0].settings["cluster"]
+    cluster = ClusterSettings(secret=Secret(section["secret"]), encrypt=section.get("encrypt"))
+    is_encrypted = encrypts(cluster, nodes[0].log.with_suffix("") / "metadata.db")
+    client = cluster_client(Membership(Member("cluster-dev", "")), cluster, is_encrypted=is_encrypted)
     known = [Member("", node.address) for node in nodes]
     shown = LiveLines()
     while True:

@@ -26,6 +26,8 @@ from bleepstore_metadata_raft.log.log_name import log_name_path
 from bleepstore_metadata_raft.membership.node_identity import drain_path, identity_path, removal_path
 from bleepstore_metadata_raft.replication.log_role import log_folder, role_path
 from bleepstore_metadata_raft.replication.stored_node import stored_node
+from bleepstore_metadata_raft.startup.encryption_mode import record_path
+from bleepstore_metadata_raft.startup.node_tls import certificate_path
 
 OTHER_FILES = (
     "Some files may exist only on the other nodes. Keep their objects/ directories until `bleepstore scrub`, "
@@ -82,6 +84,8 @@ def leave(
         identity_path(database).unlink(missing_ok=True)
         role_path(database).unlink(missing_ok=True)
         log_name_path(database).unlink(missing_ok=True)
+        record_path(database).unlink(missing_ok=True)
+        certificate_path(database).unlink(missing_ok=True)
     text = f"{database.parent}: ready for a single server with metadata.engine: sqlite"
     if needs_path:
         text += f" and metadata.sqlite.path: {database.absolute()}"

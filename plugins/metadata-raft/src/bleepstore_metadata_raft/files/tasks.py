@@ -31,7 +31,6 @@ from bleepstore_metadata_raft.network.internal_http.server import (
     Routes,
     as_json,
 )
-from bleepstore_metadata_raft.network.internal_http.tls import server_context
 from bleepstore_metadata_raft.network.key_requests import key_routes
 from bleepstore_metadata_raft.problems.log_rescue import LogRescue
 from bleepstore_metadata_raft.settings import ClusterSettings
@@ -145,7 +144,7 @@ async def serve(services: Services) -> None:
 
     routes = {**routes, ("GET", "/files"): files}
     cluster: ClusterSettings = services.settings.sections["cluster"]
-    tls = server_context(cluster.tls)
+    tls = metadata.tls.http
     membership = metadata.membership
     secret = metadata.client.secret
     server = InternalServer(membership.me.id, secret, routes, tls, is_in_service=membership.in_service)

@@ -75,7 +75,7 @@ class Log(ABC):
 
     @property
     def servers_with_other_tls(self) -> Sequence[str]:
-        """The addresses of the log servers that differ from this node in ``cluster.tls.log``."""
+        """The addresses of the log servers that encrypt while this node does not, or the reverse."""
         return ()
 
     @property

@@ -26,7 +26,7 @@ from bleepstore_metadata_raft.settings import ClusterSettings
 
 USAGES = {"serverAuth": x509.OID_SERVER_AUTH, "clientAuth": x509.OID_CLIENT_AUTH}
 UNFIT = (
-    "cluster.tls.certificate: {file} cannot be used with cluster.tls.log, because {fault}. Have your CA "
+    "cluster.tls.certificate: {file} cannot encrypt the Raft log, because {fault}. Have your CA "
     "issue a certificate like the following one, and append the CA's certificate to it. Or replace the file "
     "with this command on one node, and copy the certificate and key to the other nodes: `{command}`"
 )

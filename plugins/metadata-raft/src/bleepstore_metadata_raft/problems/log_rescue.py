@@ -54,7 +54,8 @@ class LogRescue:
         assert isinstance(services.metadata, RaftEngine)
         self._engine = services.metadata
         is_clustered = self._engine.log_role is LogRole.CLUSTERED
-        self._group = meta_group(services.settings.sections["cluster"]) if is_clustered else None
+        cluster = services.settings.sections["cluster"]
+        self._group = meta_group(cluster, self._engine.tls.nats) if is_clustered else None
         self.routes: Routes = {("GET", "/quorum"): self._state, ("POST", "/quorum"): self._rescue}
 
     @property

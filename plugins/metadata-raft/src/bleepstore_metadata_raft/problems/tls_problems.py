@@ -1,8 +1,8 @@
-"""The problems of a node with ``cluster.tls``: expiring certificates, and a log without matching TLS."""
+"""The problems of the encryption between nodes: it is missing, differs, or its certificates expire."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 
 from bleepstore.certificate_expiry import LoadedCertificates
@@ -10,44 +10,56 @@ from bleepstore.exchange import Services
 from bleepstore.plugin import ProblemCheck
 from bleepstore.problems import Problem
 
-from bleepstore_metadata_raft.log.log_contract import Log
-from bleepstore_metadata_raft.network.internal_http.tls import PLAIN_LOG, is_log_exposed
+from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 SWITCH = (
-    "Stop all nodes. On each, set `cluster.tls.log: true` and a new `cluster.secret`, because the log's "
-    "password is derived from it. Then start all nodes. A node refuses a certificate that the log cannot "
-    "use."
+    "Once all nodes run this release, stop them all. On each, set `cluster.encrypt: true` and a new "
+    "`cluster.secret`, because the old one may have been exposed. Then start all nodes."
 )
 
 
 def certificate_check(certificate: Path) -> ProblemCheck:
-    """Reports a log without TLS, and the end of the certificates that the file has when the node starts."""
+    """Reports the end of the certificates that the file has when the node starts."""
     loaded = LoadedCertificates(certificate)
 
     async def run(services: Services) -> Iterable[Problem]:
-        ending = loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
-        return (*ending, *_log_tls_problems(services))
+        return loaded.problems(services.clock(), "cluster.tls", "restart the node", serves_clients=False)
 
     return ProblemCheck(name="certificate of the cluster", run=run)
 
 
-def _log_tls_problems(services: Services) -> Iterator[Problem]:
-    cluster: ClusterSettings = services.settings.sections["cluster"]
-    if is_log_exposed(cluster):
-        text = f"`cluster.tls` {PLAIN_LOG}."
-        yield Problem(kind="log-not-encrypted", severity="warning", text=text, remedy=SWITCH)
-    log: Log | None = getattr(services.metadata, "log", None)  # a read-only store has none
-    if log is not None and (servers := log.servers_with_other_tls):
-        own, other = ("uses", "do not") if cluster.tls.log else ("does not use", "do")
+async def encryption_problems(services: Services) -> Iterable[Problem]:
+    engine = services.metadata
+    if not isinstance(engine, RaftEngine):  # a read-only store
+        return ()
+    return (*_plain_traffic(engine, services.settings.sections["cluster"]), *_log_problems(engine))
+
+
+def _plain_traffic(engine: RaftEngine, cluster: ClusterSettings) -> Iterable[Problem]:
+    exposed = []
+    if engine.client.tls is None:
+        exposed.append("files and copies of the metadata")
+    if not engine.is_encrypted and cluster.log == "nats":
+        exposed.append("object keys, small objects and the log's password")
+    if exposed:
+        text = f"Traffic between the nodes is not encrypted. It contains {', as well as '.join(exposed)}."
+        yield Problem(kind="cluster-not-encrypted", severity="warning", text=text, remedy=SWITCH)
+
+
+def _log_problems(engine: RaftEngine) -> Iterable[Problem]:
+    if engine.log is None:
+        return
+    if servers := engine.log.servers_with_other_tls:
+        own, other = ("encrypts", "do not") if engine.is_encrypted else ("does not encrypt", "do")
         yield Problem(
             kind="log-tls-differs",
             severity="critical",
-            text=f"This node {own} `cluster.tls.log`, but the log servers at {', '.join(servers)} {other}. "
+            text=f"This node {own} the Raft log, but the log servers at {', '.join(servers)} {other}. "
             "It cannot share the log with them.",
             remedy=SWITCH,
         )
-    if log is not None and (names := log.unresolved_names):
+    if names := engine.log.unresolved_names:
         yield Problem(
             kind="log-name-unknown",
             severity="critical",

@@ -10,6 +10,9 @@ So the node waits until one of these is true:
 While it waits for the second case, the node answers ``GET /newcomer`` on ``cluster.bind_addr``. A peer that
 has decided does not. Its NATS server then shows which log it has chosen.
 
+A peer that differs in encryption or secret may have a store too, and cannot say so. Nothing is founded next
+to it.
+
 A node with data never joins a log that began without this data, because the log would replace it.
 """
 
@@ -25,24 +28,24 @@ from bleepstore.storage import StorageFault
 
 from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
 from bleepstore_metadata_raft.log.log_entry import Entry
-from bleepstore_metadata_raft.log.nats.nats_greeting import TlsWatch
-from bleepstore_metadata_raft.log.nats.nats_tls import nats_tls
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity, id_of
 from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.node_discovery import Discovery, join_address, split_address
+from bleepstore_metadata_raft.network.internal_http.faults import Mismatch
+from bleepstore_metadata_raft.network.node_discovery import Discovery
 from bleepstore_metadata_raft.network.start_wait import StartWait
 from bleepstore_metadata_raft.replication.log_role import MIN_CLUSTERED, LogPlan, LogRole
 from bleepstore_metadata_raft.replication.replica import OTHER_LOG
 from bleepstore_metadata_raft.replication.stored_node import StoredNode
 from bleepstore_metadata_raft.settings import ClusterSettings
-from bleepstore_metadata_raft.startup.log_kinds import LogServer, find_log_servers
+from bleepstore_metadata_raft.startup.log_kinds import LogServer, find_log_servers, log_mismatch
 from bleepstore_metadata_raft.startup.log_recovery import ask_position
 from bleepstore_metadata_raft.startup.newcomers import Newcomer, Newcomers
+from bleepstore_metadata_raft.startup.node_tls import NodeTls
 from bleepstore_metadata_raft.startup.start_check import StartCheck
 from bleepstore_metadata_raft.startup.waiting_server import WaitingServer
-from bleepstore_metadata_raft.status.cluster_status import Answer, ask_statuses, is_same_store
+from bleepstore_metadata_raft.status.cluster_status import Answer, ask_status, is_same_store
 
 SEVERAL_STORES = (
     "the nodes at {addresses} belong to different stores; stop the nodes of the stores that this node should "
@@ -84,6 +87,7 @@ class FirstStart:
         node: StoredNode,
         *,
         client: Client,
+        tls: NodeTls,
         discovery: Discovery,
         start_check: StartCheck,
         log_name: str = "",
@@ -96,6 +100,7 @@ class FirstStart:
         self._cluster = cluster
         self._node = node
         self._client = client
+        self._tls = tls
         self._discovery = discovery
         self._start_check = start_check
         self._database_log = database_log
@@ -107,13 +112,11 @@ class FirstStart:
         self._newcomers = Newcomers(client, self._me, is_open=self._is_open)
         self._peer_has_data = False
         self._wait = StartWait()
-        self._tls_watch = TlsWatch((), nats_tls(cluster))
-        """Logs the cause if the NATS server of a peer is silent only because of ``cluster.tls.log``."""
-        self._server = WaitingServer(cluster, self._wait, {("GET", "/newcomer"): self._newcomers.introduce})
+        routes = {("GET", "/newcomer"): self._newcomers.introduce}
+        self._server = WaitingServer(cluster, tls.http, self._wait, routes)
 
     async def plan(self) -> LogPlan:
         """Wait until the node can decide. Raises ConfigError, MetadataFailed."""
-        watching = asyncio.create_task(self._tls_watch.run(), name="log-tls")
         try:
             while True:
                 try:
@@ -122,7 +125,6 @@ class FirstStart:
                     await self._wait.pause(str(reason))
                 await self._start_check.check(asks_itself=False)
         finally:
-            watching.cancel()
             await self._server.stop()
 
     async def _decide(self) -> LogPlan:
@@ -130,24 +132,40 @@ class FirstStart:
         if self._cluster.bind_addr in unresolved:
             raise _MustWait(f"its own name in {self._cluster.bind_addr} does not resolve")
         others = sorted(await self._discovery.others(self._client.membership) | self._newcomers.learned)
-        if self._database_log is None:
-            addresses = map(split_address, others)
-            self._tls_watch.servers = [join_address(host, port + 1) for host, port in addresses]
-
-        if members := await ask_statuses(self._client, others):
+        members, mismatches = await self._ask_peers(others)
+        if members:
             # The members may send requests for a former node to this address.
             await self._server.stop()
-            return await self._join(members)
+            return await self._join(members, mismatches)
         if self._database_log is None and not others and not self._is_open:
             return LogPlan(LogRole.KEEPER, may_found=True)
 
         await self._server.start()
+        if mismatches:
+            # Newcomers that do not know that peer must not count this node.
+            self._newcomers.is_answering = False
+            raise _MustWait(mismatches[0])
         if self._database_log is not None and await self._is_written(self._database_log):
             return LogPlan(LogRole.CLIENT)
         if self._is_open and not self._is_founder:
             raise _MustWait(NO_FOUNDER)
         self._newcomers.is_answering = True
         return await self._found(others, unresolved)
+
+    async def _ask_peers(self, addresses: Sequence[str]) -> tuple[dict[str, Answer], list[Mismatch]]:
+        """The statuses of the members that answer, and how other nodes or their NATS servers differ."""
+        statuses = asyncio.gather(*map(self._ask_status, addresses))
+        servers = asyncio.gather(*(log_mismatch(self._cluster, self._tls.nats, one) for one in addresses))
+        answers, of_servers = await asyncio.gather(statuses, servers)
+        by_address = zip(addresses, answers, strict=True)
+        members = {address: answer for address, answer in by_address if isinstance(answer, Mapping)}
+        return members, [answer for answer in (*answers, *of_servers) if isinstance(answer, Mismatch)]
+
+    async def _ask_status(self, address: str) -> Answer | StorageFault:
+        try:
+            return await ask_status(self._client, Member("", address))
+        except StorageFault as fault:
+            return fault
 
     @property
     def _has_store(self) -> bool:
@@ -166,7 +184,7 @@ class FirstStart:
 
     # --- joining a store ------------------------------------------------------------------------------------
 
-    async def _join(self, members: Mapping[str, Answer]) -> LogPlan:
+    async def _join(self, members: Mapping[str, Answer], mismatches: Sequence[Mismatch]) -> LogPlan:
         # A node may have started since the last ``StartCheck``.
         if too_old := [address for address, answer in members.items() if is_too_old(answer)]:
             raise MetadataFailed(old_nodes_message(too_old))
@@ -181,9 +199,11 @@ class FirstStart:
         known = [member for answer in members.values() for member in answer["members"]]
         ids = {member["id"] for member in known}
         addresses = {*members, *(member["address"] for member in known)}
-        for server in await find_log_servers(self._cluster, addresses):
+        for server in await find_log_servers(self._cluster, self._tls.nats, addresses):
             if id_of(server.name) in ids and server.log_name == first["log_name"]:
                 return server.plan_to_join()
+        if mismatches:  # the members may use TLS only for internal HTTP
+            raise _MustWait(mismatches[0])
         raise _MustWait(NO_LOG_SERVER.format(addresses=", ".join(members)))
 
     async def _check_members(self, members: Mapping[str, Answer]) -> None:
@@ -242,7 +262,7 @@ class FirstStart:
         """The NATS servers of peers that have decided. New servers could outvote the server of a member."""
         if self._database_log is not None:
             return []
-        servers = await find_log_servers(self._cluster, addresses)
+        servers = await find_log_servers(self._cluster, self._tls.nats, addresses)
         if too_old := [server.address for server in servers if server.is_too_old]:
             raise MetadataFailed(old_nodes_message(too_old))
         if starting := [server.address for server in servers if server.is_of_member]:

@@ -22,6 +22,7 @@ from bleepstore_metadata_raft.log.nats.nats_connection import (
     refuses_password,
     server_info,
 )
+from bleepstore_metadata_raft.log.nats.nats_greeting import server_mismatch
 from bleepstore_metadata_raft.log.nats.nats_log import NatsLog
 from bleepstore_metadata_raft.log.nats.nats_quorum import MetaGroup
 from bleepstore_metadata_raft.log.nats.nats_server import (
@@ -32,10 +33,11 @@ from bleepstore_metadata_raft.log.nats.nats_server import (
     NatsCluster,
     NatsServer,
 )
-from bleepstore_metadata_raft.log.nats.nats_tls import nats_tls
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
 from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity
 from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import Mismatch, OtherSecret
 from bleepstore_metadata_raft.network.node_discovery import ANY, Discovery, join_address, split_address
 from bleepstore_metadata_raft.replication.log_role import LogPlan, LogRole, log_folder
 from bleepstore_metadata_raft.replication.replica import stored_generation
@@ -73,6 +75,7 @@ async def nats_log(
     plan: LogPlan,
     discovery: Discovery,
     client: Client,
+    tls: NatsTls | None,
 ) -> Log:
     """The log in NATS, not yet started. Raises MetadataFailed."""
     membership = client.membership
@@ -80,7 +83,6 @@ async def nats_log(
     generation = stored_generation(database)
     node = stored_node(database)
     password = _password(cluster)
-    tls = nats_tls(cluster)
     host, port = split_address(cluster.bind_addr)
     make_server = partial(
         NatsServer,
@@ -131,9 +133,9 @@ async def nats_log(
     return make([mine, *(_beside(address, 1) for address in others)], copies=3, server=server)
 
 
-def meta_group(cluster: ClusterSettings) -> MetaGroup:
+def meta_group(cluster: ClusterSettings, tls: NatsTls | None) -> MetaGroup:
     """The NATS servers of all nodes, for a node with the role ``CLUSTERED``."""
-    return MetaGroup(_own_server(cluster), _password(cluster), nats_tls(cluster))
+    return MetaGroup(_own_server(cluster), _password(cluster), tls)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -157,12 +159,14 @@ class LogServer:
         return LogPlan(LogRole.CLIENT, keepers={self.name: self.address})
 
 
-async def find_log_servers(cluster: ClusterSettings, addresses: Iterable[str]) -> list[LogServer]:
+async def find_log_servers(
+    cluster: ClusterSettings, tls: NatsTls | None, addresses: Iterable[str]
+) -> list[LogServer]:
     """The NATS servers that answer on the nodes at these addresses."""
 
     async def find(address: str) -> LogServer | None:
         try:
-            greeting, tags = await _describe(cluster, _beside(address, 1))
+            greeting, tags = await _describe(cluster, tls, _beside(address, 1))
         except (*FAULTS, LogUnavailable):
             return None
         names = [tag.removeprefix(NAME_TAG) for tag in tags if tag.startswith(NAME_TAG)]
@@ -179,16 +183,18 @@ async def find_log_servers(cluster: ClusterSettings, addresses: Iterable[str]) -
     return [server for server in servers if server is not None]
 
 
-async def has_old_log_server(cluster: ClusterSettings, address: str) -> bool:
+async def has_old_log_server(cluster: ClusterSettings, tls: NatsTls | None, address: str) -> bool:
     """Whether a release before 0.8 runs a NATS server on the node at ``address``."""
     if cluster.log != "nats":
         return False
-    return any(server.is_too_old for server in await find_log_servers(cluster, [address]))
+    return any(server.is_too_old for server in await find_log_servers(cluster, tls, [address]))
 
 
-async def _describe(cluster: ClusterSettings, server: str) -> tuple[Mapping[str, Any], Sequence[str]]:
+async def _describe(
+    cluster: ClusterSettings, tls: NatsTls | None, server: str
+) -> tuple[Mapping[str, Any], Sequence[str]]:
     """The greeting and the tags of a NATS server. Raises LogUnavailable, and the faults of NATS."""
-    client = await connect((server,), user=SYSTEM_USER, password=_password(cluster), tls=nats_tls(cluster))
+    client = await connect((server,), user=SYSTEM_USER, password=_password(cluster), tls=tls)
     try:
         greeting = server_info(client)
         answer = await client.request(ABOUT_SERVER.format(greeting["server_id"]), timeout=TIMEOUT)
@@ -211,10 +217,15 @@ def _password(cluster: ClusterSettings) -> str:
     return hmac.new(cluster.secret.reveal().encode(), b"log", hashlib.sha256).hexdigest()
 
 
-async def refuses(cluster: ClusterSettings, address: str) -> bool:
-    """Whether the NATS server of the node at ``address`` uses another ``cluster.secret``."""
+async def log_mismatch(cluster: ClusterSettings, tls: NatsTls | None, address: str) -> Mismatch | None:
+    """How the NATS server of the node at ``address`` differs in encryption or secret, if it answers."""
     if cluster.log != "nats":
-        return False
-    return await refuses_password(
-        _beside(address, 1), user=USER, password=_password(cluster), tls=nats_tls(cluster)
+        return None
+    server = _beside(address, 1)
+    mismatch, is_refused = await asyncio.gather(
+        server_mismatch(server, tls),
+        refuses_password(server, user=USER, password=_password(cluster), tls=tls),
     )
+    if is_refused:
+        return OtherSecret(f"{address}: has a different cluster.secret")
+    return mismatch

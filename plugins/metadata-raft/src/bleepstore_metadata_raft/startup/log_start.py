@@ -22,6 +22,7 @@ from bleepstore_metadata_raft.replication.stored_node import StoredNode, stored_
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.startup.first_start import FirstStart
 from bleepstore_metadata_raft.startup.log_kinds import find_log_servers, nats_log, postgres_log
+from bleepstore_metadata_raft.startup.node_tls import NodeTls
 from bleepstore_metadata_raft.startup.start_check import StartCheck
 
 logger = logging.getLogger("bleepstore.cluster")
@@ -48,6 +49,7 @@ class LogStart:
     identity: Identity
     database: Path
     client: Client
+    tls: NodeTls
     discovery: Discovery
     start_check: StartCheck
 
@@ -60,7 +62,9 @@ class LogStart:
         if self.cluster.log == "postgres":
             return postgres_log(self.cluster, self.database), await self._plan_for_postgres(node)
         plan = await self._plan(node)
-        log = await nats_log(self.cluster, self.identity, self.database, plan, self.discovery, self.client)
+        log = await nats_log(
+            self.cluster, self.identity, self.database, plan, self.discovery, self.client, self.tls.nats
+        )
         return log, plan
 
     async def _plan_for_postgres(self, node: StoredNode) -> LogPlan:
@@ -122,6 +126,7 @@ class LogStart:
             self.identity,
             node,
             client=self.client,
+            tls=self.tls,
             discovery=self.discovery,
             start_check=self.start_check,
             log_name=log_name,
@@ -131,7 +136,7 @@ class LogStart:
     async def _plan_from_members(self, members: dict[str, str]) -> LogPlan | None:
         """The plan that fits the NATS server of one of these members, if any answers."""
         addresses = {*members.values(), *await self.discovery.others(self.client.membership)}
-        for server in await find_log_servers(self.cluster, addresses):
+        for server in await find_log_servers(self.cluster, self.tls.nats, addresses):
             if server.name in members:
                 return server.plan_to_join()
         return None

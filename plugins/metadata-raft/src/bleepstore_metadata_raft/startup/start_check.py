@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Collection, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import StorageFault
@@ -13,11 +13,16 @@ from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity
 from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret
+from bleepstore_metadata_raft.network.internal_http.faults import Mismatch, OtherMode, OtherSecret
 from bleepstore_metadata_raft.status.cluster_status import Answer, ask_status
 
 OTHER_SECRET = (
-    "cluster.secret: differs from that of the nodes at {addresses}; set the same secret on all nodes"  # noqa: S105 - a sentence
+    "cluster.secret: differs from that of the nodes at {addresses}; set the same secret on all nodes, and "  # noqa: S105 - a sentence
+    "cluster.tls on all or on none"
+)
+OTHER_MODE = (
+    "cluster.encrypt: differs from that of the nodes at {addresses}; to encrypt a cluster, stop all nodes, "
+    "and start them with cluster.encrypt: true and a new cluster.secret"
 )
 COPIED = (
     "another server is running at {address} with a copy of this node's disk; only one of them can be the "
@@ -37,19 +42,23 @@ class StartCheck:
         client: Client,
         identity: Identity,
         others: Callable[[], Awaitable[Iterable[str]]],
-        refuses: Callable[[str], Awaitable[bool]],
+        log_mismatch: Callable[[str], Awaitable[Mismatch | None]],
         has_old_log_server: Callable[[str], Awaitable[bool]],
+        *,
+        has_joined: bool = True,
     ) -> None:
         """Prepare the check of a starting node.
 
-        ``others``: addresses of the other nodes that are known. ``refuses``: whether the NATS server of a
-        node refuses the password of this one; that server answers before the node does.
-        ``has_old_log_server``: whether a release before 0.8 has started that server.
+        ``others``: addresses of the other nodes that are known. ``log_mismatch``: how the NATS server of a
+        node differs in secret or encryption; that server answers before the node does.
+        ``has_old_log_server``: whether a release before 0.8 has started that server. ``has_joined``: a new
+        node waits next to nodes with another mode of encryption, so that ``cluster status`` can ask it why.
         """
         self._client = client
         self._identity = identity
         self._others = others
-        self._refuses = refuses
+        self._log_mismatch = log_mismatch
+        self._has_joined = has_joined
         self._has_old_log_server = has_old_log_server
         self._reported: set[str] = set()
         self.is_member = False
@@ -65,7 +74,7 @@ class StartCheck:
         me = self._client.membership.me.address
         known = {me, *await self._others()}
         others = known - {me}
-        refused = set[str]()
+        mismatches: dict[str, Mismatch] = {}
         silent = set[str]()
         too_old = set[str]()
         asked = set[str]() if asks_itself else {me}
@@ -74,8 +83,8 @@ class StartCheck:
             for address, answer in zip(
                 addresses, await asyncio.gather(*map(self._ask, addresses)), strict=True
             ):
-                if isinstance(answer, OtherSecret):
-                    refused.add(address)
+                if isinstance(answer, Mismatch):
+                    mismatches[address] = answer
                 elif answer is None:
                     silent.add(address)
                 else:
@@ -96,27 +105,41 @@ class StartCheck:
             too_old |= await self._with_old_log_server(silent - {me})
             if too_old:
                 raise MetadataFailed(old_nodes_message(too_old))
+        self._check_mismatches(mismatches, others)
 
-        # If only a few nodes refuse, their secret is wrong and not that of this node.
+    def _check_mismatches(self, mismatches: Mapping[str, Mismatch], others: set[str]) -> None:
+        """If only a few nodes differ, their settings are wrong and not those of this node."""
         # The peers may include addresses without a node, so the members are also counted alone.
         members = {member.address for member in self._client.membership.others} & others
-        if any(2 * len(refused & group) > len(group) for group in (others, members)):
-            raise MetadataFailed(OTHER_SECRET.format(addresses=", ".join(sorted(refused))))
-        for address in sorted(refused - self._reported):
-            log.error("the node at %s has a different cluster.secret and cannot join", address)
-        self._reported |= refused
+        refusals: dict[type[Mismatch], str] = {OtherSecret: OTHER_SECRET}
+        if self._has_joined:
+            refusals[OtherMode] = OTHER_MODE
+        for kind, refusal in refusals.items():
+            differing = {address for address, mismatch in mismatches.items() if isinstance(mismatch, kind)}
+            if any(2 * len(differing & group) > len(group) for group in (others, members)):
+                raise MetadataFailed(refusal.format(addresses=", ".join(sorted(differing))))
+
+        for address in sorted(mismatches.keys() - self._reported):
+            mismatch = mismatches[address]
+            if isinstance(mismatch, OtherSecret):
+                log.error("the node at %s has a different cluster.secret and cannot join", address)
+            elif not isinstance(mismatch, OtherMode):
+                log.error("%s", mismatch)
+            elif self._has_joined:
+                log.error(OTHER_MODE.format(addresses=address))
+        self._reported |= mismatches.keys()
 
     async def _with_old_log_server(self, addresses: Collection[str]) -> set[str]:
         """A node that hangs or is still starting does not answer, but its NATS server does."""
         results = await asyncio.gather(*map(self._has_old_log_server, addresses))
         return {address for address, is_old in zip(addresses, results, strict=True) if is_old}
 
-    async def _ask(self, address: str) -> Answer | OtherSecret | None:
+    async def _ask(self, address: str) -> Answer | Mismatch | None:
         """The status of a node, or ``None`` if it does not answer."""
         try:
             return await ask_status(self._client, Member("", address))
-        except OtherSecret as fault:
+        except Mismatch as fault:
             return fault
         except StorageFault:
             is_other = address != self._client.membership.me.address
-            return OtherSecret(address) if is_other and await self._refuses(address) else None
+            return await self._log_mismatch(address) if is_other else None

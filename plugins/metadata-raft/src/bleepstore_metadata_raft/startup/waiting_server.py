@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
+import ssl
 
 from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import Unavailable
 
 from bleepstore_metadata_raft.network.internal_http.server import Answer, Incoming, InternalServer, Routes
-from bleepstore_metadata_raft.network.internal_http.tls import server_context
 from bleepstore_metadata_raft.network.start_wait import StartWait
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -19,9 +19,16 @@ class WaitingServer:
     It must not run next to the members of a store: it would refuse their requests for a former node.
     """
 
-    def __init__(self, cluster: ClusterSettings, wait: StartWait, routes: Routes | None = None) -> None:
+    def __init__(
+        self,
+        cluster: ClusterSettings,
+        tls: ssl.SSLContext | None,
+        wait: StartWait,
+        routes: Routes | None = None,
+    ) -> None:
         """Answer ``GET /status`` and the requests in ``routes``."""
         self._cluster = cluster
+        self._tls = tls
         self._wait = wait
         self._routes: Routes = {("GET", "/status"): self._status, **(routes or {})}
         self._listening: contextlib.AsyncExitStack | None = None
@@ -36,7 +43,7 @@ class WaitingServer:
         cluster = self._cluster
         address = self._cluster.bind_addr
         secret = cluster.secret.reveal().encode()
-        server = InternalServer("", secret, self._routes, server_context(cluster.tls))
+        server = InternalServer("", secret, self._routes, self._tls)
         self._listening = contextlib.AsyncExitStack()
         try:
             await self._listening.enter_async_context(server.listen(address))

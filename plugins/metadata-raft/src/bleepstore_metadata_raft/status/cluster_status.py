@@ -17,6 +17,8 @@ from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import DEFAULT_SITE, dump_sites, load_sites
 from bleepstore_metadata_raft.membership.old_nodes import is_too_old
 from bleepstore_metadata_raft.network.internal_http.client import Client
+from bleepstore_metadata_raft.network.internal_http.faults import NoReply, encrypted
+from bleepstore_metadata_raft.network.internal_http.tls import uses_tls
 from bleepstore_metadata_raft.replication.writer import LogWriter
 
 Answer = Mapping[str, Any]
@@ -126,6 +128,10 @@ async def ask_status(client: Client, member: Member, path: str = "/status") -> A
             answer: Answer = await client.ask(member, "GET", path)
     except TimeoutError:
         raise Unavailable(f"{member} does not answer") from None
+    except NoReply:
+        if client.tls is None and await uses_tls(member.address):
+            raise encrypted(member) from None
+        raise
     return answer
 
 

@@ -14,7 +14,15 @@ from collections.abc import Iterable, Sequence
 from time import monotonic
 from typing import Any
 
-from bleepstore_metadata_raft.log.nats.nats_tls import PLAIN_GREETING_DELAY, NatsTls
+from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
+from bleepstore_metadata_raft.network.internal_http.faults import (
+    Mismatch,
+    OtherMode,
+    encrypted,
+    handshake_mismatch,
+)
+from bleepstore_metadata_raft.network.internal_http.tls import uses_tls
+from bleepstore_metadata_raft.network.nats_certificate import covers, hosts_in_der
 from bleepstore_metadata_raft.network.node_hosts import resolve
 
 TIMEOUT = 1.0
@@ -24,11 +32,11 @@ NAME_LIFETIME = 30.0
 WATCH_INTERVAL = 5.0
 """Seconds between two checks whether the other servers use TLS."""
 DIFFERS = (
-    "cluster.tls.log: is {own} on this node and {other} on the node with the log server %s, so they cannot "
-    "share the log; set it on all nodes, change cluster.secret, and restart them"
+    "cluster.encrypt: this node {own} the Raft log and the log server %s {other}, so they cannot share it; "
+    "stop all nodes, and start them with cluster.encrypt: true and a new cluster.secret"
 )
 UNRESOLVED = (
-    "cluster.tls.log: the certificate of log server %s contains the name %s, which this node cannot resolve; "
+    "cluster.tls: the certificate of log server %s contains the name %s, which this node cannot resolve; "
     "add the name to DNS or to the hosts file, or %s to that certificate"
 )
 
@@ -63,9 +71,6 @@ class VerifiableRoutes:
         return frozenset(await asyncio.gather(*map(self._translate, routes)))
 
     async def _translate(self, route: str) -> str:
-        # Only nodes with TLS pay for the import of ``cryptography``.
-        from bleepstore_metadata_raft.network.nats_certificate import covers, hosts_in_der
-
         replacement, asked = self._known.get(route, (route, None))
         if asked is not None and monotonic() < asked + NAME_LIFETIME:
             return replacement
@@ -87,7 +92,7 @@ class VerifiableRoutes:
 
 
 class TlsWatch:
-    """Finds the servers that differ from this node in ``cluster.tls.log``. They seem to be down."""
+    """Finds the servers that encrypt while this node does not, or the reverse. They seem to be down."""
 
     def __init__(self, servers: Sequence[str], tls: NatsTls | None) -> None:
         """Watch ``servers``, each given as the ``host:port`` for its clients."""
@@ -97,7 +102,7 @@ class TlsWatch:
 
     async def run(self) -> None:
         """Check until cancelled, and log each new difference."""
-        own, other = ("false", "true") if self._tls is None else ("true", "false")
+        own, other = ("does not encrypt", "does") if self._tls is None else ("encrypts", "does not")
         while True:
             await asyncio.sleep(WATCH_INTERVAL)
             servers = self.servers  # its owner may replace it during the check
@@ -109,14 +114,21 @@ class TlsWatch:
             self.differing = differing
 
     async def _differs(self, server: str) -> bool:
-        # A server with TLS would log an error for each connection in plain text.
-        if self._tls is not None and await _greeting(server, self._tls.context, TIMEOUT):
-            return False
-        greeting = await _greeting(server, None, PLAIN_GREETING_DELAY + TIMEOUT)
-        if greeting is None:
-            return False
-        info, _ = greeting
-        return bool(info.get("tls_required")) != (self._tls is not None)
+        return isinstance(await server_mismatch(server, self._tls), OtherMode)
+
+
+async def server_mismatch(server: str, tls: NatsTls | None) -> Mismatch | None:
+    """Why this node cannot use TLS, or plain text, with a server. ``None`` if it can, or gets no answer."""
+    name = f"the log server {server}"
+    if tls is None:
+        # A server without TLS would log an error for each handshake.
+        is_plain = await _greeting(server, None, TIMEOUT) is not None
+        return encrypted(name) if not is_plain and await uses_tls(server) else None
+    try:
+        await _read_greeting(server, tls.context, TIMEOUT)
+    except (OSError, ValueError) as error:
+        return handshake_mismatch(name, error, is_derived=tls.is_derived)
+    return None
 
 
 def with_host(address: str, host: str) -> str:
@@ -129,17 +141,22 @@ async def _greeting(
     server: str, context: ssl.SSLContext | None, seconds: float
 ) -> tuple[dict[str, Any], bytes] | None:
     """The greeting of a server, and with TLS its certificate in DER. ``None`` if there is none."""
-    host, _, port = server.rpartition(":")
     try:
-        async with asyncio.timeout(seconds):
-            reader, writer = await asyncio.open_connection(host.strip("[]"), int(port), ssl=context)
-            try:
-                session = writer.get_extra_info("ssl_object")
-                certificate = b"" if session is None else session.getpeercert(binary_form=True)
-                info = json.loads((await reader.readline()).removeprefix(b"INFO "))
-            finally:
-                writer.transport.abort()  # ``close`` alone would wait for a server that hangs
-                writer.close()
+        info, certificate = await _read_greeting(server, context, seconds)
     except (OSError, ValueError):
         return None
     return (info, certificate) if isinstance(info, dict) and "host" in info else None
+
+
+async def _read_greeting(server: str, context: ssl.SSLContext | None, seconds: float) -> tuple[Any, bytes]:
+    """Raises OSError, ValueError."""
+    host, _, port = server.rpartition(":")
+    async with asyncio.timeout(seconds):
+        reader, writer = await asyncio.open_connection(host.strip("[]"), int(port), ssl=context)
+        try:
+            session = writer.get_extra_info("ssl_object")
+            certificate = b"" if session is None else session.getpeercert(binary_form=True)
+            return json.loads((await reader.readline()).removeprefix(b"INFO ")), certificate
+        finally:
+            writer.transport.abort()  # ``close`` alone would wait for a server that hangs
+            writer.close()

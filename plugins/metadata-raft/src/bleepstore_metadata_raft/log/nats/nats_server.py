@@ -150,8 +150,6 @@ class NatsServer:
         self._password = password
         self._tls = tls
         self._verifiable = None if tls is None else VerifiableRoutes(tls)
-        self._own_host = ""
-        """With TLS: the host in the certificate under which other servers dial this one."""
         self._started = 0.0
         self._short_runs = 0
         self._last_error = ""
@@ -182,9 +180,7 @@ class NatsServer:
         return self._last_error if is_failing else self._port_conflict
 
     async def start(self) -> None:
-        """Start the process. Does not wait until it answers. Raises ConfigError for an unfit certificate."""
-        if self._tls is not None and not self._own_host:
-            self._own_host = await asyncio.to_thread(self._tls.own_host)
+        """Start the process. Does not wait until it answers."""
         self._keeps = self._cluster is None or self._store.exists()
         if self._cluster is not None:
             self._keeps = self._keeps or self._cluster.keeps()
@@ -227,15 +223,15 @@ class NatsServer:
         if self._tls is not None:
             text += self._tls.for_clients()
             # The greeting then has this host, and other nodes read it there.
-            client_address = with_host(f":{self._listening['port']}", self._own_host)
+            client_address = with_host(f":{self._listening['port']}", self._tls.own_host)
             text += f'client_advertise: "{client_address}"\n'
         if self._keeps:
             text += KEEPING.format(folder=self._store, max_bytes=UNLIMITED)
         if self._cluster is not None:
             routes = ", ".join(f'"nats://{user}:{password}@{route}"' for route in sorted(self._known))
             advertise = self._cluster.advertise
-            if self._own_host:
-                advertise = with_host(advertise, self._own_host)
+            if self._tls is not None:
+                advertise = with_host(advertise, self._tls.own_host)
             text += CLUSTER.format(
                 **self._address,
                 advertise=advertise,

@@ -1,4 +1,4 @@
-"""TLS for the NATS servers and their clients, with ``cluster.tls.log``.
+"""TLS for the NATS servers and their clients.
 
 Authority: https://docs.nats.io/running-a-nats-service/configuration/securing_nats/tls
 """
@@ -8,10 +8,8 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from bleepstore.settings import ConfigError
-
-from bleepstore_metadata_raft.network.internal_http.tls import NO_FILES, client_context, present_certificate
-from bleepstore_metadata_raft.settings import ClusterSettings
+from bleepstore_metadata_raft.network.internal_http.tls import client_context, present_certificate
+from bleepstore_metadata_raft.settings import TlsSettings
 
 # NATS would verify a client with the authorities of the system if it had no ca_file.
 SECTION = """tls {{
@@ -33,28 +31,20 @@ requires TLS."""
 class NatsTls:
     """The certificate of a node, as its NATS server and its connections to all servers use it."""
 
-    def __init__(self, cluster: ClusterSettings) -> None:
-        """Load the files of ``cluster.tls``. Raises ConfigError."""
-        tls = cluster.tls
-        if tls.certificate is None or tls.key is None:
-            raise ConfigError(NO_FILES)
+    def __init__(self, tls: TlsSettings, own_host: str, *, is_derived: bool = False) -> None:
+        """Load a certificate and its key. Raises ConfigError."""
+        assert tls.certificate is not None
+        assert tls.key is not None
         context = client_context(tls)
         assert context is not None
         present_certificate(context, tls.certificate, tls.key)
         self.context: ssl.SSLContext = context
         """For connections to a server. It accepts the certificates that internal HTTP accepts."""
-        self._cluster = cluster
-        self._certificate = tls.certificate
-        self._key = tls.key
+        self.own_host = own_host
+        """The host in the certificate under which other servers dial this one."""
+        self.is_derived = is_derived
+        """Whether the authority comes from ``cluster.secret``."""
         self._files = {"certificate": _quoted(tls.certificate), "key": _quoted(tls.key)}
-
-    def own_host(self) -> str:
-        """The host under which other servers can verify this one. It may block. Raises ConfigError."""
-        from bleepstore_metadata_raft.network.nats_certificate import NodeCertificate
-
-        certificate = NodeCertificate(self._cluster, self._certificate, self._key)
-        certificate.check()
-        return certificate.own_host()
 
     def for_clients(self) -> str:
         """The section in the configuration of the server for its client port."""
@@ -64,11 +54,6 @@ class NatsTls:
     def for_routes(self) -> str:
         """The section in the configuration of the server for its connections with other servers."""
         return SECTION.format(**self._files, timeout=HANDSHAKE_TIMEOUT, more="")
-
-
-def nats_tls(cluster: ClusterSettings) -> NatsTls | None:
-    """The TLS setup for NATS, or ``None`` without ``cluster.tls.log``. Raises ConfigError."""
-    return NatsTls(cluster) if cluster.tls.log else None
 
 
 def _quoted(path: Path) -> str:

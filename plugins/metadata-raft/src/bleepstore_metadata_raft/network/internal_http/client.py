@@ -23,7 +23,14 @@ from bleepstore.storage import Buffer, StorageFault, Unavailable
 
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.network.internal_http.connection import CLOSED, Connection, new_read_buffer
-from bleepstore_metadata_raft.network.internal_http.faults import REFUSAL, SECRET, OtherSecret, fault_of
+from bleepstore_metadata_raft.network.internal_http.faults import (
+    REFUSAL,
+    SECRET,
+    NoReply,
+    OtherSecret,
+    fault_of,
+    handshake_mismatch,
+)
 from bleepstore_metadata_raft.network.internal_http.signing import (
     ALGORITHM,
     OFFER,
@@ -34,6 +41,8 @@ from bleepstore_metadata_raft.network.internal_http.signing import (
     matches,
     new_stamp,
 )
+from bleepstore_metadata_raft.network.internal_http.tls import client_context, derived_context
+from bleepstore_metadata_raft.settings import ClusterSettings
 
 CONNECT_TIMEOUT = 2.0
 """Seconds in which a node must accept a connection."""
@@ -49,7 +58,7 @@ IDLE_TIMEOUT = 30.0
 """Seconds between two checks of the idle connections. Those that stay unused in between are closed."""
 ANSWER = 16 * 1024 * 1024
 """Maximum size in bytes of an answer that is not a blob."""
-NO_REPLY = "it closed the connection without a reply: it has stopped, or its cluster.tls differs"
+NO_REPLY = "it closed the connection without a reply"
 
 
 class ClientConnection(Connection[httptools.HttpResponseParser]):
@@ -69,10 +78,19 @@ class ClientConnection(Connection[httptools.HttpResponseParser]):
 class Client:
     """Sends the requests of this node."""
 
-    def __init__(self, membership: Membership, secret: bytes, tls: ssl.SSLContext | None = None) -> None:
+    def __init__(
+        self,
+        membership: Membership,
+        secret: bytes,
+        tls: ssl.SSLContext | None = None,
+        *,
+        is_derived: bool = False,
+    ) -> None:
+        """``is_derived``: ``tls`` trusts the authority of the secret."""
         self.membership = membership
         self.secret = secret
-        self._tls = tls
+        self.tls = tls
+        self._is_derived = is_derived
         self._new_connection = partial(ClientConnection, new_read_buffer())
         self.blake3_addresses: set[str] = set()
         """The addresses whose last reply offered BLAKE3."""
@@ -85,7 +103,8 @@ class Client:
         try:
             connection = await self.connect(member.address)
         except OSError as error:
-            raise _unavailable(member, error) from error
+            mismatch = handshake_mismatch(member, error, is_derived=self._is_derived)
+            raise mismatch or _unavailable(member, error) from error
         algorithm = Algorithm.BLAKE3 if member.address in self.blake3_addresses else Algorithm.HMAC
         try:
             return Call(self, member, connection, method, path, algorithm=algorithm, body=body)
@@ -116,10 +135,10 @@ class Client:
             connection.abort()
         host, _, port = address.rpartition(":")
         # Secret and certificate identify a member. Host names are not checked: members may have any address.
-        name = "" if self._tls is not None else None
+        name = "" if self.tls is not None else None
         async with asyncio.timeout(CONNECT_TIMEOUT):
             _, connection = await asyncio.get_running_loop().create_connection(
-                self._new_connection, host.strip("[]"), int(port), ssl=self._tls, server_hostname=name
+                self._new_connection, host.strip("[]"), int(port), ssl=self.tls, server_hostname=name
             )
         return connection
 
@@ -159,6 +178,14 @@ class Client:
             self._idle_timer.cancel()
         for address in list(self._idle):
             self.close_idle(address)
+
+
+def cluster_client(membership: Membership, cluster: ClusterSettings, *, is_encrypted: bool) -> Client:
+    """The client of a node or a command. It blocks for a moment. Raises ConfigError."""
+    secret = cluster.secret.reveal()
+    if is_encrypted and cluster.tls.certificate is None:
+        return Client(membership, secret.encode(), derived_context(secret), is_derived=True)
+    return Client(membership, secret.encode(), client_context(cluster.tls))
 
 
 class Call:
@@ -221,7 +248,7 @@ class Call:
         reply = connection.message
         while not reply.has_head:
             if connection.fault == CLOSED:
-                raise self._lost(NO_REPLY)
+                raise NoReply(str(self._lost(NO_REPLY)))
             await self._wait(self.timeout)
         status = connection.parser.get_status_code()
         if status == 403 and reply.header(REFUSAL) == SECRET.encode():
