@@ -13,7 +13,7 @@ from tests.support.waiting import PATIENCE, wait_for
 
 CONFIGURATION = """
 [databases]
-postgres = host=127.0.0.1 port={server}
+postgres = host=127.0.0.1 port={server} {target}
 [pgbouncer]
 listen_addr = 127.0.0.1
 listen_port = {port}
@@ -24,14 +24,14 @@ auth_file = users.txt
 
 
 @contextmanager
-def pgbouncer(directory: Path, server: PostgresProcess, **settings: str) -> Iterator[str]:
-    """Run it during the block. Yields the DSN for its clients."""
+def pgbouncer(directory: Path, server: PostgresProcess, target: str = "", **settings: str) -> Iterator[str]:
+    """Run it during the block. Yields the DSN for its clients. ``target``: more of the server's DSN."""
     port = free_port()
     lines = [f"{name} = {value}\n" for name, value in settings.items()]
     directory.mkdir()
     (directory / "users.txt").write_text('"bleepstore" ""\n')
     (directory / "pgbouncer.ini").write_text(
-        CONFIGURATION.format(server=server.port, port=port) + "".join(lines)
+        CONFIGURATION.format(server=server.port, port=port, target=target) + "".join(lines)
     )
     log = directory / "log"
     with log.open("wb") as output:

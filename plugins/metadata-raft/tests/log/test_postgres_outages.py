@@ -11,9 +11,8 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 import pytest
-from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
+from bleepstore_metadata_raft.log.log_contract import Log, LogRisk, LogUnavailable
 from bleepstore_metadata_raft.log.postgres import postgres_log
-from bleepstore_metadata_raft.log.postgres.postgres_connection import hosts_of
 from bleepstore_metadata_raft.log.postgres.postgres_log import PostgresLog
 
 from tests.support.cluster.pgbouncer_process import pgbouncer
@@ -113,17 +112,33 @@ async def wait_for_message(sender: Log, receiver: Log) -> None:
 # --- several hosts ------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(
-    ("dsn", "hosts"),
-    [
-        ("postgresql://user:a%2Cb@one,two:6432/db", [("one", 5432), ("two", 6432)]),
-        ("postgres://[::1]:1,[fd00::2]/db?sslmode=disable", [("::1", 1), ("fd00::2", 5432)]),
-        ("postgresql:///db?host=one,two&port=1,2", [("one", 1), ("two", 2)]),
-        ("postgresql:///db?host=one:1,/run/postgresql", [("one", 1), ("/run/postgresql", 5432)]),
-    ],
-)
-def test_hosts_are_found_in_each_form_of_dsn(dsn: str, hosts: list[tuple[str, int]]) -> None:
-    assert hosts_of(dsn) == hosts
+@pytest.mark.system
+async def test_missing_synchronous_standby_is_a_risk_for_unprivileged_role_after_failover(
+    pair: PostgresPair, connect: Connect
+) -> None:
+    async def wait_for_risks(*expected: LogRisk) -> None:
+        async def has_them() -> bool:
+            return await succeeds(log.status()) and await log.risks() == [*expected]
+
+        await async_wait_for(has_them, f"the risks {expected}")
+
+    await ask(pair.primary, "CREATE ROLE plain LOGIN")
+    await ask(pair.primary, "ALTER DATABASE postgres OWNER TO plain")
+    log = await connect(pair.dsn.replace("bleepstore@", "plain@"))
+    await wait_for_risks()
+
+    await asyncio.to_thread(pair.primary.configure, "synchronous_standby_names", "")
+    await wait_for_risks(LogRisk.NO_SYNCHRONOUS_STANDBY)
+    alone = await connect(pair.primary.dsn)
+    await insist(alone, b"entry")
+    assert await alone.risks() == []
+
+    pair.silence_primary()
+    assert await log.risks() == [LogRisk.NO_SYNCHRONOUS_STANDBY]
+    await asyncio.to_thread(pair.promote)
+    await wait_for_risks(LogRisk.NO_SYNCHRONOUS_STANDBY)
+    await asyncio.to_thread(pair.rebuild_standby)
+    await wait_for_risks()
 
 
 @pytest.mark.system

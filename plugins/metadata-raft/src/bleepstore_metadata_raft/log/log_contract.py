@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from dataclasses import dataclass
+from enum import Enum, auto
 
 FULL = ("no space left on device", "disk quota exceeded")
 """Values of :attr:`Log.fault` for a full disk."""
@@ -12,6 +13,13 @@ FULL = ("no space left on device", "disk quota exceeded")
 
 class LogUnavailable(Exception):
     """The log did not answer. It may or may not contain the entry."""
+
+
+class LogRisk(Enum):
+    """A way in which a log on the user's own servers can expose or lose entries."""
+
+    NOT_ENCRYPTED = auto()
+    NO_SYNCHRONOUS_STANDBY = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,6 +100,10 @@ class Log(ABC):
     def connections(self) -> int:
         """A number that changes whenever this node connects to a server of the log."""
         return 0
+
+    async def risks(self) -> Sequence[LogRisk]:
+        """The present risks, or the last known ones if the log does not answer at once."""
+        return ()
 
     async def set_keeping(self, *, keeps: bool) -> None:  # noqa: B027 - optional
         """Stop this node's log server, or start it again. The node then uses other servers. Idempotent."""

@@ -7,16 +7,16 @@ received none for a while. If that does not arrive, it closes all sessions and l
 from __future__ import annotations
 
 import asyncio
-import inspect
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 
 import asyncpg
-from asyncpg.connect_utils import _parse_connect_dsn_and_args
+from bleepstore.settings import ConfigError
 from bleepstore.turns import is_set_within, shielded
 
 from bleepstore_metadata_raft.log.log_contract import LogUnavailable
+from bleepstore_metadata_raft.log.postgres.postgres_dsn import Dsn
 from bleepstore_metadata_raft.log.postgres.postgres_sessions import (
     NotPrimary,
     NotReplicated,
@@ -83,8 +83,9 @@ class PostgresConnection:
         self._receivers = receivers
         self._prepare = prepare
         self._sessions: Sessions | None = None
-        self._primary: tuple[str, int] | None = None
-        """The host and port of the present or last connection."""
+        self._last: Sessions | None = None
+        """The present or last connection."""
+        self.has_several_hosts = False
         self.count = 0
         """Number of connections so far."""
         self.outage = UNREACHABLE
@@ -94,6 +95,11 @@ class PostgresConnection:
         self._heard = asyncio.Event()
         self._has_searched = asyncio.Event()
         self._running: asyncio.Task[None] | None = None
+
+    @property
+    def is_exposed(self) -> bool:
+        """Whether the present or last connection is remote and not encrypted."""
+        return self._last is not None and self._last.is_exposed
 
     def start(self) -> None:
         self._running = asyncio.create_task(self._run(), name="log-connection")
@@ -131,24 +137,23 @@ class PostgresConnection:
     async def _search_and_use(self) -> None:
         """Try each host with its own timeout. Return when the connection ends, or if there is no primary."""
         try:
-            hosts = hosts_of(self._dsn)
-        except (asyncpg.ClientConfigurationError, OSError) as error:
-            self._warn(f"cluster.dsn: {error}")
+            dsn = Dsn(self._dsn)
+        except ConfigError as error:  # a file that it names has changed since the start
+            self._warn(str(error))
             return
-        except (ValueError, IndexError):  # the text may contain a part of the password
-            self._warn("cluster.dsn is not a valid URI; percent-encode special characters in the password")
-            return
+        self.has_several_hosts = dsn.has_several_hosts
 
         failures: dict[int, Exception] = {}
         # The last primary comes first: a former one may be silent, or still consider itself the primary.
-        for host in sorted(hosts, key=lambda host: host != self._primary):
-            sessions = Sessions(self._dsn, *host, self._timeout)
+        primary = self._last.host if self._last else None
+        for host in sorted(dsn.hosts, key=lambda host: host != primary):
+            sessions = Sessions(dsn, host, self._timeout)
             try:
                 await self._connect(sessions)
             except (*FAULTS, UnicodeError) as error:  # the latter for an invalid host name
-                failures[hosts.index(host) + 1] = error
+                failures[dsn.hosts.index(host) + 1] = error
             else:
-                self._primary = host
+                self._last = sessions
                 await self._use(sessions)
                 return
             finally:
@@ -198,24 +203,6 @@ class PostgresConnection:
         if reason not in self._logged:
             self._logged.add(reason)
             logger.warning("PostgreSQL cannot be used as the Raft log, retrying: %s", reason)
-
-
-def hosts_of(dsn: str) -> list[tuple[str, int]]:
-    """The hosts and ports that asyncpg would try. It would give them one timeout together.
-
-    They may also come from the query, the environment or a service file. asyncpg has no public parser, and
-    the parameters of this one differ between its releases.
-    """
-    arguments = dict.fromkeys(inspect.signature(_parse_connect_dsn_and_args).parameters)
-    addresses, _ = _parse_connect_dsn_and_args(**{**arguments, "dsn": dsn})
-    hosts = []
-    for address in addresses:
-        if isinstance(address, str):  # the path of a Unix socket
-            folder, _, port = address.rpartition("/.s.PGSQL.")
-            hosts.append((folder, int(port)))
-        else:
-            hosts.append(address)
-    return hosts
 
 
 def _reason(error: Exception) -> str:

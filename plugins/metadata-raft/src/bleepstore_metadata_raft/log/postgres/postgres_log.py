@@ -34,6 +34,7 @@ from bleepstore_metadata_raft.log.log_contract import (
     FULL,
     Generation,
     Log,
+    LogRisk,
     LogShortened,
     LogStatus,
     LogTruncated,
@@ -61,12 +62,15 @@ SELECT last FROM head
 """
 # A node can go silent between its statement and the message that commits it. No timeout of PostgreSQL covers
 # that state. A commit that waits for a standby has another wait event, and is left alone.
+# So is the open transaction of an administrator, which is not active.
 END_SILENT_WRITERS = """
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-WHERE datname = current_database() AND usename = session_user AND application_name = 'bleepstore'
+WHERE datname = current_database() AND usename = session_user AND state = 'active'
   AND backend_xid IS NOT NULL AND wait_event = 'ClientRead'
   AND state_change < now() - make_interval(secs => $1)
-  AND pid IN (SELECT pid FROM pg_locks WHERE relation = 'bleepstore_log'::regclass)
+  AND pid IN (
+    SELECT pid FROM pg_locks WHERE relation = 'bleepstore_log'::regclass AND mode = 'RowExclusiveLock'
+  )
 """
 READ = "SELECT index, entry FROM bleepstore_log WHERE index > $1 ORDER BY index LIMIT $2"
 LAST = "SELECT last FROM bleepstore_log WHERE index = 0"
@@ -84,12 +88,20 @@ SELECT head.last, pg_total_relation_size('bleepstore_log') AS size,
        coalesce(host(inet_server_addr()), 'local') AS server
 FROM bleepstore_log AS head WHERE index = 0
 """
+# An unprivileged role sees the standbys, but not their states. With the setting, no commit ends without one.
+HAS_SYNCHRONOUS_STANDBY = """
+SELECT trim(current_setting('synchronous_standby_names')) <> '' AND EXISTS (
+    SELECT FROM pg_stat_replication WHERE sync_state IS NULL OR sync_state IN ('sync', 'quorum')
+)
+"""
 NEWS = "bleepstore_log"
 """The channel for notifications of new entries. The payload is a replicated index."""
 MESSAGES = "bleepstore_messages"
 """The channel for messages between nodes."""
 TIMEOUT = 2.0
 """Seconds in which PostgreSQL must answer."""
+RISK_TIMEOUT = 1.0
+"""Seconds for which a check for problems waits for PostgreSQL."""
 SILENCE = 0.7
 """Seconds without a notification after which a node checks for new entries."""
 RETRY_DELAY = 0.2
@@ -128,6 +140,7 @@ class PostgresLog(Log):
         self._appending = asyncio.Lock()
         self._failure: BaseException | None = None
         """The error of the last attempt to append entries."""
+        self._has_synchronous_standby = True
 
     async def start(self) -> None:
         self._connection.start()
@@ -193,6 +206,14 @@ class PostgresLog(Log):
         if isinstance(self._failure, asyncpg.LockNotAvailableError | NotReplicated | TimeoutError):
             return COMMITS_WAIT
         return NO_WRITES
+
+    async def risks(self) -> Sequence[LogRisk]:
+        if self._connection.has_several_hosts:
+            with contextlib.suppress(LogUnavailable, TimeoutError):
+                async with asyncio.timeout(RISK_TIMEOUT):
+                    ((self._has_synchronous_standby,),) = await self._fetch(HAS_SYNCHRONOUS_STANDBY)
+        risks = [LogRisk.NOT_ENCRYPTED] if self._connection.is_exposed else []
+        return risks if self._has_synchronous_standby else [*risks, LogRisk.NO_SYNCHRONOUS_STANDBY]
 
     async def _append(self) -> None:
         async with self._appending:

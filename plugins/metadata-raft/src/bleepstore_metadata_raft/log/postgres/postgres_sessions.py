@@ -15,9 +15,15 @@ from typing import Any, TypeVar
 
 import asyncpg
 
+from bleepstore_metadata_raft.log.postgres.postgres_dsn import Dsn, is_exposed
+
 SESSIONS = 3
 """Maximum number of sessions for statements. One more listens, so PgBouncer's 20 serve five nodes."""
 # PgBouncer refuses these settings as startup parameters: https://www.pgbouncer.org/config.html
+# These come first, because their defaults can fail any query. With a stricter isolation, an append fails if
+# it has waited for another one.
+FIRST_SETTINGS = "SET statement_timeout = 0; SET default_transaction_isolation = 'read committed'"
+# The join omits the settings that an older server lacks.
 # With the TCP settings, the server ends the sessions of a node whose machine is gone.
 SETTINGS = """
 SELECT set_config(name, wanted.value, false)
@@ -26,11 +32,37 @@ FROM pg_settings JOIN (VALUES
      CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END),
     ('client_min_messages', 'warning'),
     ('lock_timeout', $1),
+    ('idle_in_transaction_session_timeout', '0'),
+    ('idle_session_timeout', '0'),
+    ('transaction_timeout', '0'),
     ('tcp_keepalives_idle', '10'),
     ('tcp_keepalives_interval', '5'),
     ('tcp_keepalives_count', '4'),
     ('tcp_user_timeout', '30000')
 ) AS wanted (name, value) USING (name)
+"""
+# A default for the whole server stays in force: that is how a former primary is fenced off.
+ALLOW_WRITES = """
+SELECT set_config(name, 'off', false) FROM pg_settings
+WHERE name = 'default_transaction_read_only' AND setting = 'on'
+  AND source IN ('database', 'user', 'database user', 'global', 'client')
+"""
+# Selects the schema that has the table, or else one in which the role can create it. The default search path
+# may be empty, or have changed since the table was created. A search path in the DSN is never left.
+SELECT_SCHEMA = """
+SELECT set_config('search_path', quote_ident(nspname), false) FROM (
+    SELECT nspname
+    FROM pg_namespace AS schema
+    LEFT JOIN pg_class AS log ON relnamespace = schema.oid AND relname = 'bleepstore_log'
+    CROSS JOIN array_position(current_schemas(false), nspname) AS place
+    WHERE nspname !~ '^pg_' AND has_schema_privilege(schema.oid, 'USAGE')
+      AND (log.oid IS NOT NULL OR has_schema_privilege(schema.oid, 'CREATE'))
+      AND (place IS NOT NULL OR (
+          (SELECT source <> 'client' FROM pg_settings WHERE name = 'search_path')
+          AND CASE WHEN log.oid IS NULL THEN nspname = 'public' ELSE pg_get_userbyid(relowner) = user END
+      ))
+    ORDER BY log.oid IS NULL, place, nspname LIMIT 1
+) AS best
 """
 # The server is asked, because a pooler repeats the parameters that it saw before a failover.
 IS_READ_ONLY = "SELECT current_setting('transaction_read_only')::boolean"
@@ -51,20 +83,24 @@ class NotReplicated(Exception):
 class Sessions:
     """Opens sessions when they are needed, and keeps them until :meth:`close`."""
 
-    def __init__(self, dsn: str, host: str, port: int, timeout: float) -> None:
-        """``host`` and ``port`` replace those of ``dsn``. ``timeout``: seconds for each answer."""
+    def __init__(self, dsn: Dsn, host: tuple[str, int], timeout: float) -> None:
+        """``host``: one of the hosts of ``dsn``. ``timeout``: seconds for each answer."""
         self._dsn = dsn
-        self._host = host
-        self._port = port
+        self.host = host
         self._timeout = timeout
         self._turns = asyncio.Semaphore(SESSIONS)
         self._open: set[Any] = set()
         self._idle: list[Any] = []
+        self._opening: set[asyncio.Task[Any]] = set()
         self.closed = asyncio.Event()
+        self.is_exposed = False
+        """Whether one of the sessions so far was remote and not encrypted."""
 
     def close(self) -> None:
         """Close all sessions without waiting for the server. Their statements fail. Idempotent."""
         self.closed.set()
+        for opening in self._opening:
+            opening.cancel()
         for session in list(self._open):
             session.terminate()
 
@@ -108,27 +144,38 @@ class Sessions:
         return await self._connect()
 
     async def _connect(self) -> Any:
+        """Open a session. :meth:`close` ends the attempt, because ``connect_timeout`` may be unlimited."""
         self._check_open()
-        session = await asyncpg.connect(
-            self._dsn,
-            host=self._host,
-            port=self._port,
-            timeout=self._timeout,
-            target_session_attrs="any",
-            server_settings={"application_name": "bleepstore"},
-        )
+        opening = started(self._open_session())
+        self._opening.add(opening)
+        opening.add_done_callback(self._opening.discard)
+        await asyncio.wait((opening,))
+        self._check_open()
+        return opening.result()
+
+    async def _open_session(self) -> Any:
+        session = await self._dsn.connect(*self.host, self._timeout)
         self._open.add(session)
         session.add_termination_listener(self._open.discard)
         try:
             self._check_open()
-            if await self._answer(session, session.fetchval(IS_READ_ONLY)):
-                raise NotPrimary("it is a standby, or read-only")
-            lock_timeout = f"{self._timeout / 2 * 1000:.0f}ms"
-            await self._answer(session, session.fetch(SETTINGS, lock_timeout))
+            self.is_exposed |= is_exposed(session)
+            await self._configure(session)
         except BaseException:
             session.terminate()
             raise
         return session
+
+    async def _configure(self, session: Any) -> None:
+        """Replace the defaults of the server, the database and the role. Raises NotPrimary."""
+        await self._answer(session, session.execute(FIRST_SETTINGS))
+        lock_timeout = f"{self._timeout / 2 * 1000:.0f}ms"
+        await self._answer(session, session.fetch(SETTINGS, lock_timeout))
+        if not self._dsn.needs_writable_default:
+            await self._answer(session, session.execute(ALLOW_WRITES))
+        if await self._answer(session, session.fetchval(IS_READ_ONLY)):
+            raise NotPrimary("it is a standby, or has default_transaction_read_only = on")
+        await self._answer(session, session.execute(SELECT_SCHEMA))
 
     def _check_open(self) -> None:
         if self.closed.is_set():
