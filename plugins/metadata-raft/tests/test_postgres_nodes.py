@@ -2,12 +2,14 @@
 
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from bleepstore_metadata_raft.cli.cluster_client import NO_SPARE
 
 from tests.support.cluster.cluster_commands import cluster, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.cluster.postgres_pair import PostgresPair
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.commands import run_command
 from tests.support.waiting import wait_for
@@ -117,3 +119,20 @@ def test_status_names_postgres_while_it_is_down(postgres: PostgresProcess, nodes
         assert "majority" not in text
         assert "Start the nodes" not in text
         assert NO_SPARE not in text
+
+
+def test_status_reports_several_hosts_without_synchronous_standby(tmp_path: Path) -> None:
+    pair = PostgresPair(tmp_path)
+    try:
+        pair.primary.start()
+        log = {"log": "postgres", "dsn": pair.dsn}
+        with running(tmp_path, None, count=1, cluster=log, storage={"sync": 1}) as (node,):
+            problem = wait_for_kind(node, "postgres-no-sync-standby")
+            own = run_command("status", "--config", node.configure(), "--endpoint", node.url)
+            assert problem["severity"] == "warning"
+            assert "postgres-no-sync-standby" in own.stdout
+
+            pair.rebuild_standby()
+            wait_until_green(node)
+    finally:
+        pair.kill()

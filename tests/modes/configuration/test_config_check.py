@@ -35,6 +35,7 @@ REFUSED = {
     "port of a peer": (node(peers=["127.0.0.2:91000"]), "cluster.peers[0]: expected a port from 1 to"),
     "node id": (node(node_id="my node"), "cluster.node_id: must be one word"),
     "no database for the log": (node(log="postgres"), "cluster.dsn: must be set"),
+    "port of the database": (node(log="postgres", dsn="postgresql://db:99999/log"), "from 1 to 65535"),
     "malformed database": (node(log="postgres", dsn="host=database"), "cluster.dsn: must be set"),
     "encryption on and off": (node(encrypt=False, tls={"log": True}), "cluster.encrypt: "),
     "port of the S3 API": (node({"server": {"port": 9101}}), "server.port: the cluster needs port 9101"),

@@ -131,12 +131,14 @@ class RaftPlugin:
         from bleepstore_metadata_raft.files.tasks import file_problems
         from bleepstore_metadata_raft.problems.node_problems import LogCopies, service_problems
         from bleepstore_metadata_raft.problems.other_stores import other_store_problems
+        from bleepstore_metadata_raft.problems.postgres_problems import postgres_problems
         from bleepstore_metadata_raft.problems.site_problems import site_problems
         from bleepstore_metadata_raft.problems.tls_problems import certificate_check, encryption_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
+            ProblemCheck(name="PostgreSQL as the log", run=postgres_problems),
             ProblemCheck(name="stores of the peers", run=other_store_problems),
             ProblemCheck(name="copies of files", run=file_problems),
             ProblemCheck(name="weights and zones", run=site_problems),

@@ -110,3 +110,6 @@ def _check_postgres(cluster: ClusterSettings) -> None:
         from bleepstore_metadata_raft.startup.log_kinds import missing_driver_message
 
         raise ConfigError(missing_driver_message())
+    from bleepstore_metadata_raft.log.postgres.postgres_dsn import Dsn
+
+    Dsn(cluster.dsn.reveal())  # raises ConfigError
