@@ -1,6 +1,7 @@
 """The examples in the help of ``bleepstore cluster`` work.
 
-``test_shortened_log.py`` runs ``restart-log``, and ``test_lost_zone.py`` runs ``rescue-log``.
+``test_shortened_log.py`` runs ``restart-log``, ``test_lost_zone.py`` runs ``rescue-log``, and
+``test_upgrade.py`` runs ``finish-upgrade``.
 """
 
 import pytest
@@ -13,7 +14,8 @@ pytestmark = [pytest.mark.system, pytest.mark.full]
 
 
 def test_examples_remove_a_node_bring_it_back_and_leave_the_cluster(tmp_path):
-    actions = {"dev", "status", "export", "drain", "remove", "join", "leave", "restart-log", "rescue-log"}
+    actions = {"dev", "status", "export", "drain", "remove", "join", "leave"}
+    actions |= {"restart-log", "rescue-log", "finish-upgrade"}
     assert set(runnable("cluster")) == {f"cluster {action}" for action in actions}
     with running(tmp_path, None) as nodes:
         first, _, third = nodes

@@ -26,6 +26,7 @@ from math import inf
 from pathlib import Path
 from typing import Any
 
+from tests.modes.cluster.abandoned_writes import pause_in_mid_write
 from tests.modes.cluster.cluster_clients import BUCKET, Client, Load
 from tests.modes.cluster.faults import DISKS, LINKS, NODES, POSTGRES, Fault, Scene, two_at_once
 from tests.modes.cluster.linearizability import violations
@@ -57,6 +58,7 @@ HEAL_AFTER = "2s"
 """``cluster.heal_after``. It is so short that healing begins and is interrupted during the faults."""
 SHOWN = 5
 """Violations that are printed with all that happened to their key."""
+STALLS = (starve, pause_in_mid_write)
 OWN_DISKS = (*DISKS, cut_power)
 """These faults need a disk for each node."""
 DATABASE = (*POSTGRES, fail_over_postgres)
@@ -202,7 +204,7 @@ def _options() -> argparse.Namespace:
     )
     parser.add_argument("--minutes", type=float, default=30)
     parser.add_argument("--seed", default=str(time.time_ns()))
-    faults = (*NODES, starve, *LINKS, *OWN_DISKS, *DATABASE, *LOG_FILES, *MEMBERS, two_at_once)
+    faults = (*NODES, *STALLS, *LINKS, *OWN_DISKS, *DATABASE, *LOG_FILES, *MEMBERS, two_at_once)
     parser.add_argument("--only", nargs="+", choices=[fault.__name__ for fault in faults], default=[])
     parser.add_argument("--backend", choices=["local", "aws"], default="local")
     parser.add_argument("--log", choices=["nats", "postgres"], default="nats")
@@ -243,7 +245,7 @@ def main() -> int:
             network, no_network = make_network(MOST_MEMBERS)
             if network is not None:
                 ending.callback(network.close)
-        chosen = [*NODES, starve, *(DATABASE if postgres else LOG_FILES), *MEMBERS, two_at_once]
+        chosen = [*NODES, *STALLS, *(DATABASE if postgres else LOG_FILES), *MEMBERS, two_at_once]
         cloud = None
         if options.backend == "aws":
             cloud = ending.enter_context(shared_cloud(folder / "cloud", network))

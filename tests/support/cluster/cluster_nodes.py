@@ -46,6 +46,10 @@ _KNOWN_LEVEL = """
 from bleepstore_metadata_raft.engine import RaftEngine
 RaftEngine.feature_level = {level}
 """
+_OLD_CLUSTER = """
+from bleepstore_metadata_raft.replication import writer
+writer.FOUNDING_LEVEL = 0
+"""
 _ELECTED = re.compile(rb"(\d{4}/\d\d/\d\d [\d:.]+) .*new stream leader for '\$G > bleepstore'")
 
 
@@ -326,7 +330,11 @@ def running(
         for node in nodes:
             node.prelude += prelude
             node.workers = workers
+            usual = node.prelude
+            if (known_levels or any(codes)) and not node.code:  # the cluster is as old as its oldest node
+                node.prelude += _OLD_CLUSTER
             node.launch()
+            node.prelude = usual
         for node in nodes:
             node.wait_until_ready()
         for section in joining_old:

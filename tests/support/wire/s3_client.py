@@ -52,9 +52,9 @@ class Answer:
 class S3Client:
     """Signs and asks, one request at a time; a connection that was lost is made anew by the next."""
 
-    def __init__(self, port: int, account: Account = FIRST) -> None:
+    def __init__(self, port: int, account: Account = FIRST, *, timeout: float = PATIENCE) -> None:
         self._host = f"127.0.0.1:{port}"
-        self._connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
+        self._connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
         self._signer = Signer(account.access_key, account.secret_key)
 
     def __enter__(self) -> S3Client:

@@ -32,7 +32,7 @@ STORE_COMMANDS = {
     **dict.fromkeys(("disks", "disks list", "cluster status", "cluster join", "cluster restart-log"), 0),
     **dict.fromkeys(("backup", "restore", "salvage", "import", "export"), 1),
     **dict.fromkeys(("disks add", "disks drain", "disks forget", "cluster drain", "cluster remove"), 1),
-    **dict.fromkeys(("cluster leave", "cluster rescue-log"), 0),
+    **dict.fromkeys(("cluster leave", "cluster rescue-log", "cluster finish-upgrade"), 0),
     "backups list": 1,
     "backups check": 1,
     "backups remove": 2,

@@ -19,6 +19,7 @@ from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Reply
 from bleepstore.s3.documents import XML_TYPE
 from bleepstore.s3.error_replies import FAULTS, error_document, s3_error
+from bleepstore.waiting_client import CLIENT
 
 STATUS_TIMEOUT = 10.0
 """Seconds after which the status is sent although the result is not known."""
@@ -42,6 +43,8 @@ async def keep_alive_until(x: Exchange, work: Awaitable[Reply], *, aborts: bool 
         raise
     if done:
         return task.result()
+    if (client := CLIENT.get()) is not None:
+        client.continue_in(task)
     return Reply(headers={"content-type": XML_TYPE}, body=_KeptAlive(x, task, aborts=aborts))
 
 

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import asyncio
 import collections
+import math
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -45,6 +46,10 @@ _COMMAND_BYTES = 2048
 _BLOB_BYTES = 64
 """Estimated size of the entry for one blob in a command."""
 _SUBMITTED = attrgetter("submitted")
+
+
+class CommandOutdated(MetadataBusy):
+    """The command was not applied, because its client may have given up since it was submitted."""
 
 
 @dataclass(slots=True, eq=False)
@@ -172,7 +177,7 @@ class CommandQueue:
         if submitted is None:
             submitted = time.monotonic()
         elif submitted < self._newest_begun and time.monotonic() - submitted > OVERTAKEN:
-            raise MetadataBusy("the command arrived after newer commands were applied")
+            raise CommandOutdated("the command arrived after newer commands were applied")
         if self.refusal is not None:
             raise MetadataBusy(self.refusal)
         if self._ended:
@@ -211,12 +216,7 @@ class CommandQueue:
     def give_up(self, before: float) -> None:
         """Time out the commands that were submitted before that time."""
         # A pending command is removed, so its caller knows that nothing was changed.
-        self._sort_pending()
-        while self._pending and self._pending[0].submitted < before:
-            job = self._pending.popleft()
-            self._release_bytes(job)
-            if not job.future.done():
-                job.future.set_exception(MetadataBusy(self.standstill))
+        self._refuse_pending(before, MetadataBusy)
 
         # A command that is under way may still be committed, so its outcome is unknown.
         for jobs in self._under_way:
@@ -252,15 +252,9 @@ class CommandQueue:
                 job.future.set_result(job.result)
         self._signal_if_drained()
 
-    def again(self, jobs: list[QueuedCommand]) -> None:
-        """Put a group that was not applied back at the front, without commands whose callers are gone."""
-        self._under_way.remove(jobs)
-        for job in reversed(jobs):
-            if job.future.done():
-                self._release_bytes(job)
-            else:
-                self._pending.appendleft(job)
-        self.landed()
+    def outdated_before(self) -> float:
+        """Pending commands that were submitted before this time get :class:`CommandOutdated`."""
+        return -math.inf
 
     def is_worth_it(self) -> bool:
         """Whether to begin a group now, instead of waiting for more commands until a running group ends."""
@@ -285,6 +279,8 @@ class CommandQueue:
         self._called = False
         while self._pending and not self._holds and self._free_slots and self.is_worth_it():
             self._sort_pending()
+            if self._drop_outdated():
+                continue
             accounts_compete = len(self._pending) >= MIN_FOR_TURNS and len(self._bytes_by_account) > 1
             if accounts_compete:
                 # The turns only select the jobs of the group. It is applied in the order of submission.
@@ -300,6 +296,22 @@ class CommandQueue:
             self._free_slots -= 1
             self.run(jobs)
         self._signal_if_drained()
+
+    def _drop_outdated(self) -> bool:
+        """Refuse the pending commands that are too old to begin. Returns whether there were any."""
+        before = self.outdated_before()
+        had_outdated = self._pending[0].submitted < before
+        self._refuse_pending(before, CommandOutdated)
+        return had_outdated
+
+    def _refuse_pending(self, before: float, kind: type[MetadataBusy]) -> None:
+        """Remove the commands that were submitted before that time, and tell their callers."""
+        self._sort_pending()
+        while self._pending and self._pending[0].submitted < before:
+            job = self._pending.popleft()
+            self._release_bytes(job)
+            if not job.future.done():
+                job.future.set_exception(kind(self.standstill))
 
     def _sort_pending(self) -> None:
         if not self._in_order:

@@ -410,7 +410,9 @@ class SqliteEngine(SqliteReads):
         await Shrinking(self._path, self._reader.few_rows, connect_writer, self.apply).run()
 
     async def apply(self, command: Command) -> Any:
-        submitted = monotonic()
+        return await self._submit(command, monotonic())
+
+    async def _submit(self, command: Command, submitted: float) -> Any:
         self._unsent += 1
         try:
             taker = await self._writer_or_client()

@@ -25,7 +25,7 @@ from bleepstore.sqlite.files.wal_mismatch import FoldedNote
 from bleepstore.sqlite.integrity import SALVAGE, record_hidden_damage, with_remedy
 
 SCHEMA_VERSION = 2
-FEATURE_LEVEL = 24
+FEATURE_LEVEL = 25
 """The highest ``level`` of the commands, and of the entries in a cluster's log, that this version knows."""
 FIRST_LEVEL = 4
 """The level of a new store."""

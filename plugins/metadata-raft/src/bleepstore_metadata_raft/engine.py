@@ -73,6 +73,7 @@ from bleepstore_metadata_raft.replication.log_retention import Retention
 from bleepstore_metadata_raft.replication.log_role import LogPlan, LogRole
 from bleepstore_metadata_raft.replication.log_zones import LogZones
 from bleepstore_metadata_raft.replication.reader_report import ReaderReport
+from bleepstore_metadata_raft.replication.renewal import apply_while_awaited
 from bleepstore_metadata_raft.replication.replica import CLUSTER, DIVERGED, NODE, Replica
 from bleepstore_metadata_raft.replication.stall_watch import StallWatch
 from bleepstore_metadata_raft.replication.stored_node import is_own_store, stored_node
@@ -524,6 +525,7 @@ class RaftEngine(SqliteEngine):
         )
 
         def share_state() -> None:
+            self._horizon.absent_at = writer.absent_at
             self._horizon.lease_end = max(writer.service.lease_end, 0)
             if self._horizon.is_catching_up and writer.service.is_serving(clock()):
                 self._horizon.current_at = writer.service.read_back  # the next poll may be a second away
@@ -652,7 +654,10 @@ class RaftEngine(SqliteEngine):
             # The log may choose another node before the command arrives. So the command names the entry that
             # chose this node, and the replicas refuse it if that choice is outdated.
             command = store_task_command(self._roster.choice, command)
-        return await super().apply(command)
+        return await self._apply_while_awaited(command)
+
+    async def _apply_while_awaited(self, command: Command) -> Any:
+        return await apply_while_awaited(command, self._submit, lambda: self._horizon.absent_at)
 
     async def _release(self) -> None:
         self._stalls.stop()
@@ -667,7 +672,7 @@ class RaftEngine(SqliteEngine):
     async def current(self) -> None:
         """Wait until this node has all writes that were acknowledged before this call."""
         # The barrier is an empty entry that is proposed after this call. All waiting calls share one entry.
-        await super().apply(Barrier(id="", at=0))
+        await self._apply_while_awaited(Barrier(id="", at=0))
 
     async def status(self) -> Answer:
         """The status of this node and its log. Only for the process with the writer role."""

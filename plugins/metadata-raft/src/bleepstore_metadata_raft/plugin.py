@@ -26,6 +26,7 @@ ACTIONS = {
     "join": "prepare this machine to join the cluster or to replace a dead node",
     "drain": "move a running node's files to the other nodes",
     "remove": "remove a node that will not return",
+    "finish-upgrade": "raise the feature level after all nodes have been upgraded",
     "restart-log": "restart a Raft log that has lost entries, from the most up-to-date node",
     "rescue-log": "let the Raft log admit new nodes after half of the nodes were lost",
     "export": "copy everything into a data directory for a single server",
@@ -38,6 +39,7 @@ EXAMPLES = (
     "bleepstore cluster drain node-3 --config node.yaml  # before you stop the node",
     "bleepstore cluster remove node-3 --config node.yaml  # after you have stopped it",
     "bleepstore cluster join ./data --config node.yaml  # on the new machine",
+    "bleepstore cluster finish-upgrade --config node.yaml",
     "bleepstore cluster restart-log --config node.yaml",
     "bleepstore cluster rescue-log --config node.yaml",
     "bleepstore cluster export ./single --config node.yaml",
@@ -134,6 +136,7 @@ class RaftPlugin:
         from bleepstore_metadata_raft.problems.postgres_problems import postgres_problems
         from bleepstore_metadata_raft.problems.site_problems import site_problems
         from bleepstore_metadata_raft.problems.tls_problems import certificate_check, encryption_problems
+        from bleepstore_metadata_raft.problems.unfinished_upgrade import upgrade_problems
 
         checks = [
             ProblemCheck(name="service of the node", run=service_problems),
@@ -142,6 +145,7 @@ class RaftPlugin:
             ProblemCheck(name="stores of the peers", run=other_store_problems),
             ProblemCheck(name="copies of files", run=file_problems),
             ProblemCheck(name="weights and zones", run=site_problems),
+            ProblemCheck(name="feature level of the cluster", run=upgrade_problems),
             ProblemCheck(name="encryption between nodes", run=encryption_problems),
         ]
         if (certificate := context.settings.sections["cluster"].tls.certificate) is not None:

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.node_site import SITE_LEVEL, Site
 from bleepstore_metadata_raft.membership.roster import Roster
 from bleepstore_metadata_raft.settings import ClusterSettings
 
@@ -42,21 +42,21 @@ def test_roster_ignores_sites_below_their_level():
 def test_only_a_changed_site_changes_the_number_and_a_dump_keeps_it():
     roster = Roster()
     loaded = Roster()
-    roster.apply(1, note("in"), has_sites=True)
-    roster.apply(2, note("beat"), has_sites=True)
-    roster.apply(3, note("beat", Site(), disk="another"), has_sites=True)
+    roster.apply(1, note("in"), level=SITE_LEVEL)
+    roster.apply(2, note("beat"), level=SITE_LEVEL)
+    roster.apply(3, note("beat", Site(), disk="another"), level=SITE_LEVEL)
     loaded.load(json.loads(json.dumps(roster.dump())))
     assert loaded.sites == {"a": SITE}
     assert loaded.number == 1
-    loaded.apply(4, note("beat", Site()), has_sites=True)
+    loaded.apply(4, note("beat", Site()), level=SITE_LEVEL)
     assert loaded.sites == {}
     assert loaded.number == 4
 
 
 def test_site_survives_a_new_log_and_is_removed_with_its_member():
     roster = Roster()
-    roster.apply(1, note("in"), has_sites=True)
+    roster.apply(1, note("in"), level=SITE_LEVEL)
     roster.take_all_out()
     assert roster.sites == {"a": SITE}
-    roster.apply(2, {"kind": "remove", "node": "b", "of": "a"}, has_sites=True)
+    roster.apply(2, {"kind": "remove", "node": "b", "of": "a"}, level=SITE_LEVEL)
     assert roster.sites == {}

@@ -12,7 +12,7 @@ from bleepstore.metadata import commands as c
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.sqlite import schema
 from bleepstore.testing.metadata import Store
-from bleepstore_metadata_raft.replication import level_agreement
+from bleepstore_metadata_raft.replication import level_agreement, writer
 
 from tests.support.cluster.memory_nodes import LEVEL, nodes
 from tests.support.waiting import async_wait_for
@@ -20,6 +20,11 @@ from tests.support.waiting import async_wait_for
 __all__ = ["nodes"]
 
 pytestmark = pytest.mark.anyio
+
+
+@pytest.fixture(autouse=True)
+def cluster_of_earlier_release(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(writer, "FOUNDING_LEVEL", 0)
 
 
 @pytest.mark.full

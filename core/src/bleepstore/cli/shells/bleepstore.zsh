@@ -130,6 +130,7 @@ _shtab_bleepstore_cluster_commands() {
     dev:'Run a cluster on this machine until Ctrl-C.'
     drain:'Move a running node'"'"'s files to the other nodes and wait until the move is complete. The node keeps serving clients but stores no new files. The drain continues even if you interrupt this command or restart the node. When it finishes, stop the node and run `bleepstore cluster remove`.'
     export:'Copy all data from the running cluster into the new directory DIR. To serve the copy from a single server, run `bleepstore serve DIR` with `metadata.engine: sqlite`. The cluster stays available, but writes made after this command starts may be missing from the copy.'
+    finish-upgrade:'Run this once all nodes have the new release, if the status reports upgrade-not-finished. From then on, a write that its client has given up cannot replace a newer one after a node has stalled. Writes continue. Afterwards you cannot downgrade the cluster.'
     join:'Run this on the new machine, with its configuration. It checks that the cluster is reachable and accepts the node, and creates the node'"'"'s id. Then run `bleepstore serve` with the same arguments to join. A removed node can rejoin in the same way and keeps its data.'
     leave:'Use this if a majority of the nodes is permanently lost and the rest refuse writes. It converts a stopped node'"'"'s data for use by a single server (`metadata.engine: sqlite`) or by the first node of a new cluster. The result contains all metadata that this node has applied, all small objects, and the files stored on this node. If a majority still works, use `bleepstore cluster export` instead.'
     remove:'Remove a stopped node whose disk will not return. The other nodes create new copies of its files and stop tracking deleted files for it. The command fails if a file has no copy on any other reachable node. To add the node again, run `bleepstore cluster join` on its machine.'
@@ -841,6 +842,16 @@ _shtab_bleepstore_cluster_export_options=(
 
 # guard to ensure default positional specs are added only once per session
 _shtab_bleepstore_cluster_export_defaults_added=0
+
+_shtab_bleepstore_cluster_finish_upgrade_options=(
+  "(- : *)"{-h,--help}"[show this help message and exit]"
+  "--config[configuration file (default\: \$BLEEPSTORE_CONFIG, else .\/bleepstore.yaml or .\/bleepstore.toml)]:FILE:_files"
+  "--json[print JSON]"
+  ":data directory (default\: data_dir in the configuration, else .\/bleepstore-data):_files -/"
+)
+
+# guard to ensure default positional specs are added only once per session
+_shtab_bleepstore_cluster_finish_upgrade_defaults_added=0
 
 _shtab_bleepstore_cluster_join_options=(
   "(- : *)"{-h,--help}"[show this help message and exit]"
@@ -1900,6 +1911,7 @@ _shtab_bleepstore_cluster() {
         dev) _arguments -C -s $_shtab_bleepstore_cluster_dev_options ;;
         drain) _arguments -C -s $_shtab_bleepstore_cluster_drain_options ;;
         export) _arguments -C -s $_shtab_bleepstore_cluster_export_options ;;
+        finish-upgrade) _arguments -C -s $_shtab_bleepstore_cluster_finish_upgrade_options ;;
         join) _arguments -C -s $_shtab_bleepstore_cluster_join_options ;;
         leave) _arguments -C -s $_shtab_bleepstore_cluster_leave_options ;;
         remove) _arguments -C -s $_shtab_bleepstore_cluster_remove_options ;;

@@ -23,6 +23,7 @@ from bleepstore.http.connections.receive_buffer import MIN_IN_PLACE, Receiver
 from bleepstore.http.connections.unread_replies import Flow
 from bleepstore.storage.piece_memory import PieceMemory
 from bleepstore.turns import next_turn
+from bleepstore.waiting_client import CLIENT, WaitingClient
 
 Message = MutableMapping[str, Any]
 Work: TypeAlias = "Callable[[RequestCycle], Awaitable[None]]"
@@ -39,6 +40,8 @@ PROBE = (b"HTTP/1.1 100 Continue\r\n", b"\r\n")
 """An interim reply in two pieces, to find out whether a client still reads. If it does not, its system
 answers the first piece with a reset, and sending the second one fails. If it does, it ignores the interim
 reply (RFC 9110 section 15.2)."""
+REPLY_START = b"HTTP/1.1 "
+"""Every reply begins with these bytes, so they can be sent before its status is known."""
 PROBE_DELAY = 0.05
 """Seconds to wait for the reset after each piece."""
 POLL_ROUNDS = 3
@@ -99,6 +102,7 @@ class RequestCycle:
         "_connection",
         "_head",
         "_reply_left",
+        "_sent_early",
         "_waiter",
         "bodiless",
         "body_left",
@@ -138,6 +142,8 @@ class RequestCycle:
         """The future on which ``receive`` waits."""
         self._head = b""
         """The head of the reply, until it is sent together with the first piece of the body."""
+        self._sent_early = 0
+        """Bytes of :data:`REPLY_START` that were sent before the rest of the next reply."""
         self._chunked = False
         self._reply_left: int | None = None
         """Bytes of the reply's body that are not written yet. ``None`` without a Content-Length."""
@@ -202,9 +208,10 @@ class RequestCycle:
     async def run(self, work: Work) -> None:
         """Answer the request. If ``work`` fails or does not complete the reply, abort the connection."""
         try:
-            if self.method not in SAFE_METHODS and self.may_be_gone:
-                await self.check_client()
-            await work(self)
+            if self.method in SAFE_METHODS:
+                await work(self)
+            else:
+                await self._run_write(work)
             if not self.response_complete and not self.disconnected:
                 # After a failed write, ``disconnected`` is only set in the next turn of the loop.
                 if not self._connection.transport.is_closing():
@@ -220,6 +227,17 @@ class RequestCycle:
         except Exception:
             log.exception("Exception in the application")
             self._connection.transport.abort()
+
+    async def _run_write(self, work: Work) -> None:
+        client = WaitingClient(self)
+        token = CLIENT.set(client)
+        try:
+            if self.may_be_gone:
+                await self.check_client()
+            await work(self)
+        finally:
+            client.has_ended = True
+            CLIENT.reset(token)  # the connection keeps the context, which must not keep this request
 
     def half_close(self) -> None:
         """Record that the client has closed its sending side. It may still read, or it has given up."""
@@ -281,17 +299,34 @@ class RequestCycle:
             raise ClientGone
 
     async def _probe(self) -> None:
-        for piece in PROBE:
+        first, second = PROBE
+        for piece in (self._unsent(first), second):
             if not self._connection.transport.is_closing():
                 self._connection.transport.write(piece)
                 await asyncio.sleep(PROBE_DELAY)
+
+    async def send_first_byte(self) -> None:
+        """Send one more byte of the reply, and wait for the reset with which a closed connection answers.
+
+        An interim reply would do the same, but some proxies take an unexpected one for the final reply.
+        """
+        byte = REPLY_START[self._sent_early : self._sent_early + 1]
+        if byte and not self.response_started and not self._connection.transport.is_closing():
+            self._connection.transport.write(byte)
+            self._sent_early += 1
+            await asyncio.sleep(2 * PROBE_DELAY)
+
+    def _unsent(self, head: bytes) -> bytes:
+        """The head of a reply, without the bytes that :meth:`send_first_byte` has sent."""
+        sent, self._sent_early = self._sent_early, 0
+        return head[sent:]
 
     # --- the request ------------------------------------------------------------------------------
 
     async def receive(self) -> Any:
         """The next ASGI message. The first call sends ``100 Continue`` if the client waits for it."""
         if self.waiting_for_100_continue and not self._connection.transport.is_closing():
-            self._connection.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
+            self._connection.transport.write(self._unsent(b"HTTP/1.1 100 Continue\r\n\r\n"))
             self.waiting_for_100_continue = False
 
         while True:
@@ -367,6 +402,8 @@ class RequestCycle:
         head.append(b"\r\n")
 
         self._head = b"".join(head)
+        if self._sent_early:
+            self._head = self._unsent(self._head)
         self.status = status
         self.response_started = True
         self.waiting_for_100_continue = False

@@ -92,6 +92,7 @@ from bleepstore.storage import (
 )
 from bleepstore.storage.native import NativeStaged
 from bleepstore.turns import shielded
+from bleepstore.waiting_client import CLIENT
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -303,6 +304,7 @@ class Gateway:
         """Record a write whose intent was released before its bytes arrived."""
         # Otherwise these bytes would be served with the ACL of the object that they replaced.
         log.warning("a write of %s reached %s after it was abandoned", command.key, self.engines.upstream)
+        CLIENT.set(None)  # the bytes have arrived, even if their client has left
         command = replace(command, condition=Condition(), reservation=None)
         with self.acting() as reservation:
             await self._reserve(reservation, write.fingerprint, command)

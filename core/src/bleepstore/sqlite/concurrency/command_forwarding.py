@@ -43,6 +43,7 @@ from bleepstore.metadata import (
 )
 from bleepstore.metadata.commands import Command
 from bleepstore.shares import ACCOUNT
+from bleepstore.sqlite.command_queue import CommandOutdated
 from bleepstore.sqlite.concurrency import writer_socket
 from bleepstore.sqlite.concurrency.packing import DIGEST, pack, unpack
 
@@ -69,8 +70,14 @@ MAX_HOLD = 1.0
 late."""
 STOP_TIMEOUT = 5.0
 """Seconds that a worker has to close its connection after the writer announced that it stops."""
-DONE, REFUSED, UNAVAILABLE, FULL, BUSY, OUTAGE, DAMAGED = range(7)
-FAULTS = {FULL: MetadataFull, BUSY: MetadataBusy, OUTAGE: MetadataOutage, DAMAGED: MetadataDamaged}
+DONE, REFUSED, UNAVAILABLE, FULL, BUSY, OUTAGE, DAMAGED, OUTDATED = range(8)
+FAULTS = {
+    FULL: MetadataFull,
+    OUTDATED: CommandOutdated,  # before its base class
+    BUSY: MetadataBusy,
+    OUTAGE: MetadataOutage,
+    DAMAGED: MetadataDamaged,
+}
 
 log = logging.getLogger("bleepstore.sqlite")
 

@@ -58,7 +58,8 @@ _LAG = 5
 _CURRENT_AT = 6
 _LEASE_END = 7
 _IS_CATCHING_UP = 8
-_INITIAL_STATUS = (0,) * 9
+_ABSENT_AT = 9
+_INITIAL_STATUS = (0,) * 10
 
 
 class ReadHorizon:
@@ -168,6 +169,15 @@ class ReadHorizon:
     @lease_end.setter
     def lease_end(self, time: int) -> None:
         self._status[_LEASE_END] = time
+
+    @property
+    def absent_at(self) -> float:
+        """When this node last found that its cluster had gone on without it, by ``time.monotonic``."""
+        return self._status[_ABSENT_AT] / 1e9
+
+    @absent_at.setter
+    def absent_at(self, time: float) -> None:
+        self._status[_ABSENT_AT] = round(time * 1e9)
 
     @property
     def is_catching_up(self) -> bool:

@@ -33,6 +33,7 @@ from bleepstore_metadata_raft.network.internal_http.server import (
 )
 from bleepstore_metadata_raft.network.key_requests import key_routes
 from bleepstore_metadata_raft.problems.log_rescue import LogRescue
+from bleepstore_metadata_raft.problems.unfinished_upgrade import upgrade_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.status.log_gate import LogGate
 from bleepstore_metadata_raft.status.other_nodes import problem_routes
@@ -125,6 +126,7 @@ async def serve(services: Services) -> None:
         ("GET", "/log"): log_position,
         ("POST", "/log"): restart_log,
         **LogRescue(services).routes,
+        **upgrade_routes(metadata),
         **problem_routes(services.problems),
         **key_routes(services),
     }

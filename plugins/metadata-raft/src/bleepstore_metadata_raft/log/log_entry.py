@@ -1,7 +1,8 @@
 """An entry of the log: commands, and the node that proposed them.
 
 Below feature level 4 an entry is a tuple that :mod:`~bleepstore.metadata.codec` has encoded. From level 4 on
-it is packed: the byte 3, and a MessagePack array of writer, number, commands and note.
+it is packed: the byte 3, and a MessagePack array of writer, number, commands and note. From level
+25 on, an entry with commands has the byte 4 instead, and its basis as a fifth item.
 
 Most commands write or delete objects. In a packed entry msgspec encodes these, in a quarter of the codec's
 time. Such a command is an array of the name of its class and a map of its fields. All other commands are an
@@ -12,10 +13,10 @@ Readers ignore unknown fields, so a command that uses a new field needs a higher
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from hashlib import sha256
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 from bleepstore.metadata.codec import Undecodable, decode, encode
@@ -25,8 +26,13 @@ PACKED_LEVEL = 4
 """The lowest feature level at which all nodes can read packed entries."""
 _PACKED = b"\x03"
 """First byte of a packed entry. The codec uses the bytes below it."""
+_WITH_BASIS = b"\x04"
 _pack = msgspec.msgpack.Encoder().encode
-_unpack = msgspec.msgpack.Decoder(tuple[str, int, list[tuple[str, msgspec.Raw]], bytes]).decode
+_Commands = list[tuple[str, msgspec.Raw]]
+_UNPACK: dict[bytes, Callable[[memoryview], Any]] = {
+    _PACKED: msgspec.msgpack.Decoder(tuple[str, int, _Commands, bytes]).decode,
+    _WITH_BASIS: msgspec.msgpack.Decoder(tuple[str, int, _Commands, bytes, tuple[str, int]]).decode,
+}
 _unpackers = {
     cls.__name__: msgspec.msgpack.Decoder(cls).decode for cls in (CommitObject, CommitPart, DeleteObject)
 }
@@ -48,6 +54,14 @@ def store_task_command(choice: int, command: Command) -> StoreTaskCommand:
     return StoreTaskCommand(id=command.id, at=command.at, choice=choice, command=command)
 
 
+class Basis(NamedTuple):
+    """What the proposer of commands knew. All nodes skip them if that is outdated: see ``Roster``."""
+
+    node: str
+    applied: int
+    """Index of the last entry that the node had applied."""
+
+
 @dataclass(frozen=True, slots=True)
 class Entry:
     """The commands that a node proposes together."""
@@ -59,6 +73,8 @@ class Entry:
     commands: tuple[Command, ...] = ()
     note: Mapping[str, Any] = field(default_factory=dict)
     """Information about a node for the others, such as a heartbeat: see ``in_service``."""
+    basis: Basis | None = None
+    """It needs the feature level ``BASIS_LEVEL``."""
     digest: bytes = field(default=b"", compare=False)
     """SHA-256 of the bytes in the log, if the entry was read from there."""
 
@@ -67,7 +83,10 @@ class Entry:
         if level < PACKED_LEVEL:
             return encode((self.writer, self.number, list(map(_bare, self.commands)), self.note))
         commands = list(map(_packed, self.commands))
-        return _PACKED + _pack((self.writer, self.number, commands, encode(self.note)))
+        items = (self.writer, self.number, commands, encode(self.note))
+        if self.basis is None:
+            return _PACKED + _pack(items)
+        return _WITH_BASIS + _pack((*items, self.basis))
 
     def logged(self, data: bytes) -> Entry:
         """Return this entry as :meth:`decode` would, with the digest of ``data``."""
@@ -76,9 +95,11 @@ class Entry:
     @classmethod
     def decode(cls, data: bytes) -> Entry:
         """Decode an entry. Raises Undecodable, for example for an entry of a newer release."""
+        basis = None
         try:
-            if data[:1] == _PACKED:
-                writer, number, packed, note = _unpack(memoryview(data)[1:])
+            if unpack := _UNPACK.get(data[:1]):
+                writer, number, packed, note, *further = unpack(memoryview(data)[1:])
+                basis = Basis(*further[0]) if further else None
                 commands = tuple([_unpacked(name, command) for name, command in packed])
                 note = decode(note)
             else:
@@ -86,7 +107,7 @@ class Entry:
                 commands = tuple(map(_whole, bare))
         except (KeyError, TypeError, ValueError) as error:
             raise Undecodable(f"not a Raft log entry: {error}") from error
-        return cls(writer, number, commands, note, sha256(data).digest())
+        return cls(writer, number, commands, note, basis, sha256(data).digest())
 
 
 def _bare(command: Command) -> Command | tuple[int, Command]:

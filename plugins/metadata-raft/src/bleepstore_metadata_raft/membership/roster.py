@@ -6,10 +6,22 @@ from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from bleepstore_metadata_raft.membership.node_site import DEFAULT_SITE, Site, Sites, dump_sites, load_sites
+from bleepstore_metadata_raft.membership.node_site import (
+    DEFAULT_SITE,
+    SITE_LEVEL,
+    Site,
+    Sites,
+    dump_sites,
+    load_sites,
+)
 
 WITNESS_BEATS = 3
-"""A node needs this many heartbeats since another node's last one to take it out of service."""
+"""A node needs this many heartbeats since another node's last one to take it out of service.
+
+So many heartbeats of another node also make a command outdated. A different number needs a new feature level.
+"""
+BASIS_LEVEL = 25
+"""The feature level from which all nodes skip outdated commands. New clusters start with it."""
 
 
 @dataclass(slots=True)
@@ -55,6 +67,8 @@ class Roster:
 
         They are not dumped. Without them, garbage only waits until the next heartbeat.
         """
+        self._taken_out: dict[str, int] = {}
+        """Index of the entry that last took each member out of service."""
         self.chosen = ""
         """The node that runs the tasks for the whole store: the first one in service by name."""
         self.choice = 0
@@ -68,6 +82,7 @@ class Roster:
         self.draining = frozenset(dumped.get("draining", ()))
         self.healed = dict(dumped.get("healed", {}))
         self.sites = load_sites(dumped.get("sites", {}))
+        self._taken_out = dict(dumped.get("taken_out", {}))
         self.chosen, self.choice = dumped.get("choice", ("", 0))
         self._count()
 
@@ -83,15 +98,18 @@ class Roster:
             "draining": sorted(self.draining),
             "healed": dict(sorted(self.healed.items())),
             "sites": dump_sites(self.sites),
+            **({"taken_out": dict(sorted(self._taken_out.items()))} if self._taken_out else {}),
         }
 
-    def apply(self, index: int, note: Mapping[str, Any], *, has_sites: bool = False) -> bool:
+    def apply(self, index: int, note: Mapping[str, Any], *, level: int = 0) -> bool:
         """Apply the note of an entry. Returns whether the note was valid.
 
-        ``has_sites``: the feature level says that all nodes use weights and zones.
+        ``level``: the feature level, which says what all nodes record.
         """
         done = self._apply(index, note)
-        if done and has_sites and note["kind"] in ("in", "beat"):
+        if done and level >= BASIS_LEVEL and note["kind"] == "out":
+            self._taken_out[note["of"]] = index
+        if done and level >= SITE_LEVEL and note["kind"] in ("in", "beat"):
             self._set_site(index, note["node"], Site.from_note(note))
         if done and note["kind"] in ("in", "beat"):
             self._set_healed(note)
@@ -124,6 +142,20 @@ class Roster:
         member.level = note.get("level", 1)
         self.draining = self.draining | {node} if note.get("draining") else self.draining - {node}
         return True
+
+    def is_outdated(self, node: str, applied: int) -> bool:
+        """Whether the cluster has gone on without a node since the entry at the index ``applied``.
+
+        It has if the node was taken out of service, because writes then no longer wait for it. They do not
+        wait for a node that was already out either, so the heartbeats of the others also count, as a clock.
+        """
+        if node not in self.members or self._taken_out.get(node, 0) > applied:
+            return True
+        return any(
+            len(member.beats) == WITNESS_BEATS and member.beats[-1] > applied
+            for name, member in self.members.items()
+            if name != node
+        )
 
     def _set_healed(self, note: Mapping[str, Any]) -> None:
         if "healed" in note:
@@ -201,6 +233,7 @@ class Roster:
         self.number = index
         self.draining -= {node}
         self.healed.pop(node, None)
+        self._taken_out.pop(node, None)
         self._set_site(index, node, DEFAULT_SITE)
         self._count()
         return True

@@ -37,6 +37,7 @@ from bleepstore.metadata.commands import Command, ForgetGarbage
 from bleepstore.sqlite.apply.machine import State
 from bleepstore.sqlite.checksums.damaged_values import DamagedRow
 from bleepstore.sqlite.checksums.row_checksums import checked_rows, maintain_checksums
+from bleepstore.sqlite.command_queue import CommandOutdated
 from bleepstore.sqlite.disk_reserve import spends
 from bleepstore.sqlite.feature_levels import log_level
 from bleepstore.sqlite.schema import FEATURE_LEVEL, connect, open_writer
@@ -44,7 +45,6 @@ from bleepstore.storage.disk_files import is_present
 
 from bleepstore_metadata_raft.log.log_contract import Generation
 from bleepstore_metadata_raft.log.log_entry import Entry, StoreTaskCommand
-from bleepstore_metadata_raft.membership.node_site import SITE_LEVEL
 from bleepstore_metadata_raft.membership.roster import Roster
 
 log = logging.getLogger("bleepstore.cluster")
@@ -81,6 +81,7 @@ OTHER_LOG = (
     "this node's data was restored or comes from a single server, but the cluster's log began without it and "
     f"would replace it. {CHOOSE_DATA}"
 )
+LATE = "the command did not reach the Raft log in time"
 MAX_HASHES = 10_000
 """Number of entries whose hashes are kept for comparison with other nodes."""
 
@@ -259,7 +260,7 @@ class Replica:
         """Apply entries, each with its index, in one transaction. After an error nothing has changed."""
         effects = []
         hashes = {}
-        level_before = self.level
+        level_before = self.level if self.joined else self.known_level  # no upgrade at the first start
         connection = self._connection
         state = self._state
 
@@ -273,7 +274,7 @@ class Replica:
                     if entry.note:
                         applied.valid = self._apply_note(index, entry.note)
                     applied.serving = self.roster.serving
-                    applied.results = [self._execute(command) for command in entry.commands]
+                    applied.results = self._execute_all(entry)
                 self._chain = sha256(self._chain + entry.digest + b"%d" % state.seq).digest()
                 hashes[index] = self._chain.hex()
 
@@ -305,6 +306,11 @@ class Replica:
             del self._hashes[oldest]
         return effects
 
+    def _execute_all(self, entry: Entry) -> list[tuple[Any, Exception | None]]:
+        if entry.basis is not None and self.roster.is_outdated(*entry.basis):
+            return [(None, CommandOutdated(LATE)) for _ in entry.commands]
+        return [self._execute(command) for command in entry.commands]
+
     def _execute(self, command: Command) -> tuple[Any, Exception | None]:
         """Apply a command. Returns its result and ``None``, or ``None`` and the refusal for its client."""
         if isinstance(command, StoreTaskCommand):
@@ -324,7 +330,7 @@ class Replica:
                 self._join_store(note)
             return False
 
-        is_valid = self.roster.apply(index, note, has_sites=self.level >= SITE_LEVEL)
+        is_valid = self.roster.apply(index, note, level=self.level)
         if note["kind"] == "beat" and is_valid:
             self._delete_garbage_records()
             if self.roster.level > self.level:

@@ -7,9 +7,9 @@ an entry is to send it to the log. A node is *in service* while it keeps up with
 1. ``submit`` queues a command as a *job*.
 2. The waiting jobs form an entry. If another entry is under way, they do so only once there are
    NEXT_ENTRY_COMMANDS of them. Up to MAX_ENTRIES entries are proposed at once.
-3. The entry is proposed repeatedly until the log has it. If the log contains a later entry of this node
-   first, all nodes skip the earlier one, and its commands are proposed again under a new number. So no
-   command is applied twice.
+3. The entry is proposed repeatedly until the log has it, or until its commands are outdated. In that case an
+   empty entry follows. All nodes skip an entry that comes after a later one of the same node, so the outcome
+   is known as soon as either of them is in the log, and no command is applied twice.
 4. The ``follower`` reads the entry from the log and applies it. Barriers are answered now.
 5. Other commands are answered when all nodes in service have applied the entry, so that each of them returns
    the write from then on.
@@ -20,8 +20,10 @@ if the disk is full and the command needs space. ``CommandQueue`` also refuses i
 it arrives too late from another process. Once a command is in the log, it must be applied. If that fails, the
 node stops and logs the reason.
 
-A command that times out gets an error. If it is already in an entry, it may still be applied: the log may
-have the entry, and this node keeps proposing it until all of its commands have timed out.
+A command is *outdated* if it has waited here for too long, if its entry was overtaken, or if its entry has
+reached the log too late. It is then certainly not applied, and its caller may submit it again (``renewal``).
+
+A command that times out gets an error. If it is already in an entry, it may still be applied.
 """
 
 from __future__ import annotations
@@ -41,23 +43,24 @@ from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
 from bleepstore.sqlite.checksums.backfill import FillChecksums
-from bleepstore.sqlite.command_queue import CommandQueue, QueuedCommand
+from bleepstore.sqlite.command_queue import OVERTAKEN, CommandOutdated, CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.shrinking import Shrink
 from bleepstore.turns import is_set_within
 
 from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
-from bleepstore_metadata_raft.log.log_entry import Entry, StoreTaskCommand
+from bleepstore_metadata_raft.log.log_entry import Basis, Entry, StoreTaskCommand
 from bleepstore_metadata_raft.membership.clock_check import ClockCheck, clock
 from bleepstore_metadata_raft.membership.in_service import Service, log_change
 from bleepstore_metadata_raft.membership.node_identity import ID_TAKEN, IdTaken
 from bleepstore_metadata_raft.membership.node_site import Site
+from bleepstore_metadata_raft.membership.roster import BASIS_LEVEL
 from bleepstore_metadata_raft.replication.event_clients import EventClients
 from bleepstore_metadata_raft.replication.follower import FetchCopy, Follower
 from bleepstore_metadata_raft.replication.level_agreement import LevelAgreement
 from bleepstore_metadata_raft.replication.log_check import LogCheck
 from bleepstore_metadata_raft.replication.node_messages import NO_QUORUM, NodeMessages
-from bleepstore_metadata_raft.replication.replica import Applied, Replica
+from bleepstore_metadata_raft.replication.replica import LATE, Applied, Replica
 from bleepstore_metadata_raft.replication.site_announcement import SiteAnnouncement
 
 MAX_ENTRIES = 4
@@ -75,6 +78,8 @@ RETRY_DELAY = 0.1
 """Seconds between two proposals of the same entry."""
 EMPTY_DELAY = 2.0
 """Seconds for which empty nodes wait when a cluster starts, so that a node with data defines the store."""
+FOUNDING_LEVEL = BASIS_LEVEL
+"""The feature level with which a new cluster starts."""
 TICK = 0.1
 """Seconds between two checks of the nodes in service."""
 START_TIMEOUT = 2.0
@@ -164,6 +169,11 @@ class LogWriter(CommandQueue):
         self._expected_commands = 0
         """Expected number of waiting commands once the clients that were just answered have written again."""
 
+        self._last_beat = 0
+        """Index of this node's last heartbeat, before the entries that were applied last."""
+        self.absent_at = 0.0
+        """When this node last found that the log had gone on without it, by ``time.monotonic``."""
+
         self._tasks: list[asyncio.Task[None]] = []
         self.clocks = ClockCheck()
         self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.report_to_all())
@@ -223,7 +233,8 @@ class LogWriter(CommandQueue):
             await asyncio.sleep(EMPTY_DELAY)
 
         if not replica.joined:
-            store = {"store": replica.store_id, "seq": replica.seq, "level": replica.level}
+            level = max(replica.level, FOUNDING_LEVEL)
+            store = {"store": replica.store_id, "seq": replica.seq, "level": level}
             self._propose([], {"kind": "store", "node": self.service.me, **store})
 
     async def _wait_for_log(self) -> None:
@@ -299,9 +310,9 @@ class LogWriter(CommandQueue):
         # Nodes of an older release would stop at an entry that they cannot read.
         bare = command.command if isinstance(command, StoreTaskCommand) else command
         if bare.level > self.replica.level:
-            return asyncio.ensure_future(self._submit_at_level(command, bare.level))
+            return asyncio.ensure_future(self._submit_at_level(command, bare.level, submitted))
         if self.replica.level < CLIENT_LEVEL and self._event_clients.must_wait(bare):
-            return asyncio.ensure_future(self._submit_with_client(command))
+            return asyncio.ensure_future(self._submit_with_client(command, submitted))
 
         # ``keep`` creates the file that reserves disk space, and returns False if it does not fit.
         is_disk_full = not self._reserve.kept and not self._reserve.keep()
@@ -315,15 +326,19 @@ class LogWriter(CommandQueue):
             raise MetadataFull(DISK_FULL)
         return await super().submit(command, submitted)
 
-    async def _submit_at_level(self, command: Command, level: int) -> Any:
+    async def _submit_at_level(self, command: Command, level: int, submitted: float | None) -> Any:
         """Submit a command after all members have agreed on its feature level."""
-        await self._levels.reach(level)
-        return await self.submit(command)
+        await self.reach_level(level)
+        return await self.submit(command, submitted)
 
-    async def _submit_with_client(self, command: Command) -> Any:
+    async def reach_level(self, level: int) -> None:
+        """Wait until all members have agreed on a feature level. Raises MetadataBusy."""
+        await self._levels.reach(level)
+
+    async def _submit_with_client(self, command: Command, submitted: float | None) -> Any:
         """Submit a command whose event names its client, after asking for the level that allows this."""
         await self._event_clients.wait()
-        return await self.submit(command)
+        return await self.submit(command, submitted)
 
     def is_worth_it(self) -> bool:
         """Whether to propose an entry now.
@@ -352,19 +367,26 @@ class LogWriter(CommandQueue):
         """Propose the jobs from :meth:`take` as one entry."""
         self._propose(jobs, {})
 
-    def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any]) -> None:
-        """Create the next entry, and propose it in the background."""
+    def outdated_before(self) -> float:
+        """Commands that were submitted before this time are not sent to the log: see ``renewal``."""
+        return max(time.monotonic() - OVERTAKEN, self.absent_at)
+
+    def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any], *, supersedes: str = "") -> None:
+        """Create the next entry, and propose it in the background.
+
+        ``supersedes``: the kind of an entry without a note, of which only the newest is needed.
+        """
         self._number += 1
-        if note:
-            self._supersede_note(note["kind"])
+        if kind := note.get("kind", supersedes):
+            self._supersede_note(kind)
 
         commands = tuple(job.command for job in jobs if not isinstance(job.command, Barrier))
-        entry = Entry(self._name, self._number, commands, note)
+        has_basis = commands and self.replica.level >= BASIS_LEVEL
+        basis = Basis(self.service.me, self.service.applied) if has_basis else None
+        entry = Entry(self._name, self._number, commands, note, basis)
         proposal = _Proposal(entry, jobs)
         self._proposals[self._number] = proposal
-        proposal.task = asyncio.create_task(
-            self._propose_until_logged(proposal), name=f"entry {self._number}"
-        )
+        proposal.task = asyncio.create_task(self._send(proposal), name=f"entry {self._number}")
 
     def _supersede_note(self, kind: str) -> None:
         """Record that the newest entry has a note of this kind. The previous one counts as lost."""
@@ -379,27 +401,29 @@ class LogWriter(CommandQueue):
         """Propose to remove a member. It must be out of service."""
         self._propose([], {"kind": "remove", "node": self.service.me, "of": node})
 
-    async def _propose_until_logged(self, proposal: _Proposal) -> None:
+    async def _send(self, proposal: _Proposal) -> None:
         """Propose an entry until the log contains it. The task is cancelled if that is no longer useful."""
         entry = proposal.entry
         proposal.data = entry.encode(self.replica.level)
         while True:
             # A log that has lost entries must not get new ones in their place: see ``log_check``.
             await self.check.confirmed()
+            if entry.commands and proposal.jobs[0].submitted < self.outdated_before():
+                break
             proposal.proposed_at = clock()
             try:
                 await self._log.propose(f"{entry.writer}-{entry.number}", proposal.data)
             except LogUnavailable as error:
-                log.debug("proposing entry %d again: %s", entry.number, error)
+                log.debug("entry %d may not have reached the log: %s", entry.number, error)
                 await asyncio.sleep(RETRY_DELAY)
             else:
                 return
 
-    def give_up(self, before: float) -> None:
-        """Answer commands that were submitted before that time with an error.
+        # The clients may have given up. The log decides whether it has their entry, or this one overtakes it.
+        self._propose([], {}, supersedes="overtaking")
 
-        An entry is no longer proposed once all its commands have timed out. It could replace newer writes.
-        """
+    def give_up(self, before: float) -> None:
+        """Answer commands that were submitted before that time with an error."""
         super().give_up(before)
         for number, proposal in list(self._proposals.items()):
             if not proposal.jobs:
@@ -421,6 +445,7 @@ class LogWriter(CommandQueue):
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
         """Handle entries that the follower has applied, and send receipts to the nodes that proposed them."""
+        self._notice_absence()
         for applied in entries:
             self._process(applied)
             # Clients of another node wait for this one. An entry with a note has no clients.
@@ -428,10 +453,21 @@ class LogWriter(CommandQueue):
                 self._messages.report_to(applied.entry.writer)
         self._tick()
 
+    def _notice_absence(self) -> None:
+        """Record whether the log has gone on without this node. A paused machine's clock may not show it."""
+        roster = self.replica.roster
+        if (member := roster.members.get(self.service.me)) is None:
+            return
+        if roster.is_outdated(self.service.me, self._last_beat):
+            self.absent_at = time.monotonic()
+            self._changed()  # tells the other processes, before their commands are answered
+        self._last_beat = member.beats[0]
+
     def database_replaced(self) -> None:
         """Give up all waiting commands, and continue at the index of the new database."""
         # A copy may contain commands of this node, but it does not contain their results.
-        self.give_up(time.monotonic())
+        self.absent_at = time.monotonic()
+        self.give_up(self.absent_at)
         self.service.database_replaced(self.replica.index, clock())
 
     def copy_ended(self) -> None:
@@ -471,7 +507,7 @@ class LogWriter(CommandQueue):
 
         overtaken = [number for number in self._proposals if number < entry.number]
         for number in overtaken:
-            self._propose_again(number)
+            self._answer_overtaken(number)
 
         proposal = self._proposals.pop(entry.number, None)
         if proposal is None:
@@ -508,12 +544,15 @@ class LogWriter(CommandQueue):
             namesake = self.replica.roster.members[self.service.me]
             raise IdTaken(ID_TAKEN.format(id=self.service.me, address=namesake.address))
 
-    def _propose_again(self, number: int) -> None:
-        """Propose the commands of an entry again, because a later entry has overtaken it."""
+    def _answer_overtaken(self, number: int) -> None:
+        """Answer the commands of an entry that a later one has overtaken, and that is never applied."""
         proposal = self._proposals.pop(number)
         proposal.task.cancel()
+        for job in proposal.jobs:
+            if not isinstance(job.command, Barrier):  # the later entry is as good a barrier
+                job.fault = CommandOutdated(LATE)
         if proposal.jobs:
-            self.again(proposal.jobs)
+            self.done(proposal.jobs)
         if number == self._last_notes.get("beat"):
             self.service.beat_lost()
 

@@ -40,6 +40,7 @@ async def own_status(writer: LogWriter, log: Log, membership: Membership) -> Ans
         "disk": writer.service.disk,
         "address": membership.me.address,
         "version": __version__,
+        "known_level": writer.replica.known_level,
         "in_service": writer.service.is_serving(clock()),
         "applied": writer.service.applied,
         "refusal": writer.refusal or writer.clocks.fault,
@@ -72,6 +73,8 @@ class NodeStatus:
     """The node itself reports this. If it does not answer, the others do."""
     version: str = ""
     """Empty if the node does not answer."""
+    known_level: int = 0
+    """The highest feature level of its release. 0 if it does not answer, or runs 0.8."""
     applied: int = 0
     """Index of its last applied entry."""
     refusal: str = ""
@@ -204,6 +207,7 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     nodes = [
         NodeStatus(
             **{name: answers[id][name] for name in own} if id in answers else members[id],
+            known_level=answers.get(id, {}).get("known_level", 0),
             draining=id in draining,
             healed=tuple(newest.get("healed", {}).get(id, ())),
             **asdict(sites.get(id, DEFAULT_SITE)),
