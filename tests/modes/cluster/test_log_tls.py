@@ -1,4 +1,4 @@
-"""``cluster.tls.log`` on machines with names: the packets between them, certificates, and the switch."""
+"""``cluster.tls`` on machines with names: the packets between them, certificates, and the switch."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import pytest
 from bleepstore_metadata_raft.log.nats.nats_connection import refuses_password
 from bleepstore_metadata_raft.log.nats.nats_server import USER
 from bleepstore_metadata_raft.log.nats.nats_tls import NatsTls
-from bleepstore_metadata_raft.settings import ClusterSettings, TlsSettings
+from bleepstore_metadata_raft.settings import TlsSettings
 
 from tests.support.cluster.named_hosts import (
     PORT,
@@ -122,8 +122,8 @@ def visible(streams: dict[bytes, bytearray], key: str, secret: str) -> set[str]:
 
 def refuses(node: Host, section: dict[str, Any], secret: str) -> bool:
     """Whether the log of a node refuses the password of a secret, from a client with a certificate."""
-    files = TlsSettings(certificate=Path(section["certificate"]), key=Path(section["key"]), log=True)
-    tls = NatsTls(ClusterSettings(tls=files))
+    files = TlsSettings(certificate=Path(section["certificate"]), key=Path(section["key"]))
+    tls = NatsTls(files, "")
     server = f"127.0.0.1:{PORT + 1}"
     return node.machine.run(
         lambda: asyncio.run(refuses_password(server, user=USER, password=password_of(secret), tls=tls))
@@ -135,20 +135,20 @@ def test_switch_to_an_encrypted_log_keeps_the_data_and_hides_it(tmp_path: Path) 
     section = issue().write(tmp_path)
     with named_hosts(tmp_path) as nodes:
         for node in nodes:
-            node.cluster["tls"] = {**section, "log": False}
+            node.cluster |= {"tls": {**section, "log": False}, "encrypt": False}
         with recording(nodes) as streams:
             start_all(nodes)
             # Only a node in service must return the writes of other nodes.
             wait_until_whole(nodes)
             put(nodes[0], "written-before")
             check_object(nodes[1], "written-before")
-            assert "log-not-encrypted" in nodes[0].problems()
+            assert "cluster-not-encrypted" in nodes[0].problems()
             for node in nodes:
                 assert node.stop() == 0
         assert visible(streams, "written-before", SECRET) == {"key", "content", "password"}
 
         for node in nodes:
-            node.cluster |= {"tls": section, "secret": NEW_SECRET}
+            node.cluster |= {"encrypt": True, "secret": NEW_SECRET}
         nodes[0].launch()
         assert "does not name this node" in nodes[0].refusal()
         check = nodes[0].command("config", "check")
@@ -162,7 +162,7 @@ def test_switch_to_an_encrypted_log_keeps_the_data_and_hides_it(tmp_path: Path) 
             for node in nodes:
                 check_object(node, "written-before")
                 check_object(node, "written-after")
-            assert not {"log-not-encrypted", "log-tls-differs"} & nodes[0].problems().keys()
+            assert not {"cluster-not-encrypted", "log-tls-differs"} & nodes[0].problems().keys()
             assert refuses(nodes[0], section, SECRET)
             assert not refuses(nodes[0], section, NEW_SECRET)
             for node in nodes:
@@ -253,34 +253,38 @@ def test_authority_lets_certificates_be_renewed_node_by_node(tmp_path: Path) -> 
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("is_new", [False, True], ids=["member", "first start"])
-def test_nodes_that_differ_in_the_setting_say_so(tmp_path: Path, is_new: bool) -> None:
-    section = issue(NAMES).write(tmp_path)
+def test_nodes_that_differ_in_the_encryption_of_the_log_say_so(tmp_path: Path) -> None:
+    """All use TLS for internal HTTP, so they answer each other."""
+    section = {**issue(NAMES).write(tmp_path), "log": False}
     with named_hosts(tmp_path) as nodes:
-        first, _, third = nodes
+        first, second, third = nodes
         for node in nodes:
-            node.cluster["tls"] = section
-        if is_new:
-            for node in nodes[:2]:
-                node.launch()
-        else:
-            start_all(nodes)
-            wait_until_whole(nodes)
-            assert third.stop() == 0
-        third.cluster["tls"] = {**section, "log": False}
-        third.launch()
-        if is_new:
-            # Either side can start its log servers first. The other side then waits, and names the cause.
-            wait_for(lambda: any("cluster.tls.log: is " in node.log.read_text() for node in nodes), "cause")
-        else:
-            first.wait_for_line("cluster.tls.log: is true on this node")
-            third.wait_for_line("cluster.tls.log: is false on this node")
-            assert first.problems()["log-tls-differs"]["severity"] == "critical"
-            put(first, "without-the-third")
+            node.cluster |= {"tls": section, "encrypt": False}
+        start_all(nodes)
+        wait_until_whole(nodes)
+
         third.kill()
-        third.cluster["tls"] = section
+        third.lose_disk()
+        del third.cluster["encrypt"]
+        third.launch()
+        third.wait_for_line("set cluster.encrypt: false")
+        third.kill()
+        third.cluster["encrypt"] = False
         third.start()
-        first.wait_until_ready()
+        wait_until_whole(nodes)
+
+        for node in nodes:
+            assert node.stop() == 0
+        for node in (first, second):
+            node.cluster["encrypt"] = True
+        start_all(nodes)
+        first.wait_for_line("cluster.encrypt: this node encrypts")
+        third.wait_for_line("cluster.encrypt: this node does not encrypt")
+        wait_for(lambda: "log-tls-differs" in first.problems(), first.problems)
+        put(first, "without-the-third")
+        third.kill()
+        third.cluster["encrypt"] = True
+        third.start()
         wait_until_whole(nodes)
         wait_for(lambda: "log-tls-differs" not in first.problems(), "the end of the problem")
 

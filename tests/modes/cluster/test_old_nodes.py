@@ -13,11 +13,12 @@ from typing import Any
 import pytest
 
 from tests.modes.cluster.shared_cloud import shared_cloud
-from tests.support.cluster.cluster_commands import cluster, node_id, wait_until_green
+from tests.support.cluster.cluster_commands import cluster, node_id, wait_until_upgraded
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.cluster.first_starts import (
     BODIES,
     check_objects,
+    configure,
     log_settings,
     refusal,
     start_together,
@@ -93,7 +94,7 @@ def test_rolling_upgrade_is_refused_and_the_step_completes_it(
         stop_and_upgrade(*others)
         for node in nodes:  # the members that are still stopped block no start
             node.start()
-        wait_until_green(upgraded)
+        wait_until_upgraded(upgraded)
         check_objects(nodes)
         check_objects(nodes, "later")
 
@@ -114,6 +115,7 @@ def test_empty_node_and_commands_do_not_change_an_old_cluster(tmp_path: Path) ->
         former_id = node_id(replaced)
         stop_and_upgrade(replaced)
         replaced.lose_disk()
+        configure([replaced], encrypt=False)
 
         check_refusal(replaced, others)
         code, text = cluster(others[0], "remove", former_id)
@@ -132,6 +134,7 @@ def test_new_node_founds_no_store_with_an_old_one(tmp_path: Path) -> None:
         old.code = environment_of(RELEASE_0_7, tmp_path / "code")
         old.launch()
         wait_for_line(old, "no answer from")
+        configure([new], encrypt=False)
         check_refusal(new, [old])
 
 
@@ -185,7 +188,7 @@ def test_old_node_that_starts_later_is_reported_while_the_others_serve(
         stop_and_upgrade(old)
         start_together([old, second])
         wait_until_resolved(first, "node-too-old")
-        wait_until_green(first)
+        wait_until_upgraded(first)
         check_objects(nodes, "later")
         assert first.tracebacks == []
         assert second.tracebacks == []

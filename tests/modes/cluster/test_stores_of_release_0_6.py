@@ -10,6 +10,7 @@ from urllib.request import urlopen
 
 import pytest
 
+from tests.support.cluster.cluster_commands import AFTER_UPGRADE, is_upgraded
 from tests.support.cluster.named_hosts import (
     PORT,
     check_objects,
@@ -105,7 +106,7 @@ def test_store_with_one_log_is_started_in_any_order_after_the_upgrade(tmp_path, 
         check_objects(hosts, "bucket", bodies)
         assert hosts[-1].cluster_status()["log"]["leader"] == "node-1"
         if len(hosts) == 2:
-            wait_until_green(hosts[1])
+            wait_for(lambda: is_upgraded(hosts[1].cluster_status()), hosts[1].cluster_status)
 
 
 def test_store_with_one_log_gets_three_copies_by_the_steps_of_its_problem(tmp_path, release_0_6):
@@ -131,9 +132,11 @@ def test_store_with_one_log_gets_three_copies_by_the_steps_of_its_problem(tmp_pa
 
         third.kill()
         third.lose_disk()
+        third.cluster["encrypt"] = False
         third.start()
         wait_for_one_store(hosts, log_copies=1)
-        wait_for(lambda: second.problems().keys() == {"log-single-copy"}, second.problems)
+        wait_for(lambda: second.problems().keys() - AFTER_UPGRADE == {"log-single-copy"}, second.problems)
+        del third.cluster["encrypt"]  # the steps create a new cluster, which encrypts
 
         command = re.search(r"`\S*bleepstore (cluster leave.*) --config \S+`", problem["remedy"])[1]
         found_again(keeper, [second, third], command)
@@ -157,6 +160,8 @@ def test_keeper_with_an_empty_disk_founds_no_second_store(tmp_path, release_0_6)
         wait_for_one_store(hosts, log_copies=1)
         keeper.kill()
         keeper.lose_disk()
+        for host in hosts:
+            host.cluster["encrypt"] = False
         keeper.launch()
         keeper.wait_for_line("none of its log servers")
 
@@ -195,12 +200,14 @@ def test_separate_stores_stay_separate_until_the_steps_of_their_problem(tmp_path
             for done in (host.command("export", copy), first.command("import", copy)):
                 assert done.returncode == 0, done.stdout + done.stderr
         others[1].kill()
+        others[1].cluster["encrypt"] = False
         refused = others[1].command("cluster", "export", tmp_path / "ambiguous")
         assert refused.returncode == 2, refused.stderr
         assert "different stores" in refused.stderr, refused.stderr
         others[1].lose_disk()
         others[1].launch()
         others[1].wait_for_line("belong to different stores")
+        del others[1].cluster["encrypt"]
 
         found_again(first, others)
         for host in others:

@@ -12,7 +12,7 @@ from bleepstore.problems import Problems
 from bleepstore.sqlite.integrity import DAMAGED_METADATA
 
 from tests.support.accounts import Account
-from tests.support.cluster.cluster_commands import wait_until_green
+from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import Node, client
 from tests.support.cluster.first_starts import log_settings, start_together, stopped_nodes
 from tests.support.encryption import refused
@@ -111,7 +111,7 @@ def test_stopped_cluster_has_all_data_after_the_upgrade(tmp_path: Path, release:
         for node in nodes:
             node.code = {}
         start_together(nodes)
-        wait_until_green(first)
+        wait_until_upgraded(first)
         readers["upgraded"] = write_data(behind, "upgraded")
 
         for node in nodes:

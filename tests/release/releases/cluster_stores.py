@@ -93,7 +93,8 @@ class ClusterStores(SnapshotStores):
         """Wait until exactly these nodes are in service. Returns the members and the copies of the log."""
 
         def settled_status() -> Facts | None:
-            done = run_command("cluster", "status", "--json", "--config", self.folder / f"{running[0]}.yaml")
+            places = (self.folder / running[0], "--config", self.folder / f"{running[0]}.yaml")
+            done = run_command("cluster", "status", *places, "--json")
             if not done.stdout:
                 return None
             status = json.loads(done.stdout)

@@ -3,26 +3,36 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
 from typing import Any
 
 from bleepstore.cli.main import main
+from bleepstore_metadata_raft.startup.encryption_mode import has_joined, record_path
 
 from tests.support.cluster.cluster_nodes import Node
 from tests.support.waiting import wait_for
 
 PATIENCE = 180.0
+AFTER_UPGRADE = {"cluster-not-encrypted"}
+"""The problems that a cluster of an earlier release has until the operator takes their steps."""
 
 
 def cluster(node: Node, *arguments: str) -> tuple[int, str]:
     """Run an action, and return its exit code and output."""
     action, *others = arguments
+    if action not in ("join", "export") and is_unencrypted_member(node):
+        others.insert(0, str(node.data))  # without it, the command would encrypt
     text = StringIO()
     with redirect_stdout(text), redirect_stderr(text):
         code = main(["cluster", action, "--config", str(node.configure()), *others])
     return code, text.getvalue()
+
+
+def is_unencrypted_member(node: Node) -> bool:
+    database = node.data / "metadata.db"
+    return has_joined(database) and not record_path(database).exists()
 
 
 def node_id(node: Node) -> str:
@@ -32,6 +42,26 @@ def node_id(node: Node) -> str:
 def wait_until_green(node: Node) -> None:
     """Wait until ``cluster status`` exits with 0. Raises TimeoutError."""
     _wait_for_status(node, lambda code, _: code == 0)
+
+
+def wait_until_upgraded(node: Node) -> None:
+    """Like :func:`wait_until_green`, for a cluster that an earlier release has created."""
+    status: dict[str, Any] = {}
+
+    def is_met() -> bool:
+        nonlocal status
+        code, text = cluster(node, "status", "--json")
+        status = json.loads(text[text.index("{") :]) if code != 2 else {}
+        return is_upgraded(status)
+
+    wait_for(is_met, lambda: f"another status of the cluster than {status}", PATIENCE)
+
+
+def is_upgraded(status: Mapping[str, Any]) -> bool:
+    """Whether the JSON of ``cluster status`` shows nothing wrong but :data:`AFTER_UPGRADE`."""
+    if not status.get("log") or not all(node["in_service"] and node["version"] for node in status["nodes"]):
+        return False
+    return {problem["kind"] for problem in status["problems"]} <= AFTER_UPGRADE
 
 
 def wait_for_kind(node: Node, kind: str, subject: str = "") -> dict[str, Any]:

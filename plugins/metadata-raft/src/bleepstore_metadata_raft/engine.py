@@ -83,6 +83,7 @@ from bleepstore_metadata_raft.startup.damaged_database import DatabaseRepair, op
 from bleepstore_metadata_raft.startup.encryption_mode import (
     encrypts,
     has_joined,
+    may_be_of_member,
     record_mode,
     record_when_proven,
 )
@@ -411,7 +412,7 @@ class RaftEngine(SqliteEngine):
             self._horizon.is_catching_up = True
 
         is_new = not has_joined(self._path)
-        if is_new and stored_node(self._path).is_damaged:
+        if is_new and may_be_of_member(self._path):
             # With an identity, this node could not be told from a member that does not encrypt.
             record_mode(self._path, is_encrypted=self.is_encrypted)
 
@@ -588,9 +589,11 @@ class RaftEngine(SqliteEngine):
 
     def _report(self) -> Mapping[str, Any]:
         """The progress of this node for its heartbeat. It limits what the other nodes may delete."""
-        draining = {"draining": 1} if drain_path(self._path).exists() else {}
+        flags = {"draining": 1} if drain_path(self._path).exists() else {}
+        if self.client.tls is not None:
+            flags["tls"] = 1  # see ``first_start``
         if self._garbage is None:  # the engine is still starting
-            return draining
+            return flags
 
         durable = 0
         if self._retention is not None:
@@ -600,7 +603,7 @@ class RaftEngine(SqliteEngine):
             "removed": self._garbage.seq,
             "durable": durable,
             "healed": sorted(self.membership.healed_here),
-            **draining,
+            **flags,
         }
 
     async def garbage(self, limit: int, *, after: tuple[int, str] = (0, "")) -> Sequence[Garbage]:

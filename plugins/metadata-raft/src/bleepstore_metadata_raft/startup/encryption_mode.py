@@ -46,8 +46,11 @@ def record_path(database: Path) -> Path:
 
 def has_joined(database: Path) -> bool:
     """Whether the files are those of a member. A backup has the database of one, but not its identity."""
-    if not _exists(identity_path(database)):
-        return False
+    return _exists(identity_path(database)) and may_be_of_member(database)
+
+
+def may_be_of_member(database: Path) -> bool:
+    """Whether a database is that of a member, or too damaged to tell."""
     node = stored_node(database)
     return node.is_member or node.is_damaged or _exists(damaged_path(database))
 

@@ -11,7 +11,7 @@ While it waits for the second case, the node answers ``GET /newcomer`` on ``clus
 has decided does not. Its NATS server then shows which log it has chosen.
 
 A peer that differs in encryption or secret may have a store too, and cannot say so. Nothing is founded next
-to it.
+to it. With PostgreSQL, the members may not be among the peers, so their heartbeats also tell their mode.
 
 A node with data never joins a log that began without this data, because the log would replace it.
 """
@@ -32,7 +32,7 @@ from bleepstore_metadata_raft.membership.members import Member
 from bleepstore_metadata_raft.membership.node_identity import Identity, id_of
 from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import Mismatch
+from bleepstore_metadata_raft.network.internal_http.faults import Mismatch, encrypted, not_encrypted
 from bleepstore_metadata_raft.network.node_discovery import Discovery
 from bleepstore_metadata_raft.network.start_wait import StartWait
 from bleepstore_metadata_raft.replication.log_role import MIN_CLUSTERED, LogPlan, LogRole
@@ -226,11 +226,27 @@ class FirstStart:
             last = (await log.status()).last
             if last and self._has_store and not self._is_own_store(await log.entry(1)):
                 raise MetadataFailed(OTHER_LOG)
+            await self._check_mode_of_writers(log, last)
         except LogUnavailable:
             raise _MustWait(NO_DATABASE.format(outage=log.outage)) from None
         has_grown = last > self._last_index
         self._last_index = last
         return has_grown
+
+    async def _check_mode_of_writers(self, log: Log, last: int) -> None:
+        """Wait if the last heartbeat is of a node that this one could not talk to. Raises LogUnavailable."""
+        for index in range(last, 0, -1):
+            entry = await log.entry(index)
+            if entry is None:
+                return
+            note = Entry.decode(entry).note
+            if note.get("kind") != "beat":
+                continue
+            uses_tls = "tls" in note
+            if uses_tls == (self._client.tls is not None):
+                return
+            name = "the cluster in cluster.dsn"
+            raise _MustWait(encrypted(name) if uses_tls else not_encrypted(name))
 
     def _is_own_store(self, first_entry: bytes | None) -> bool:
         if first_entry is None:
