@@ -8,7 +8,14 @@ import pytest
 from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.test_two_of_five_down import FILES, SIZE, fill
 from tests.modes.cluster.traffic import content
-from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
+from tests.support.cluster.cluster_commands import (
+    PATIENCE,
+    cluster,
+    node_id,
+    wait_for_kind,
+    wait_until_green,
+    wait_until_upgraded,
+)
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.cluster.first_starts import configure, start_together
 from tests.support.releases.release_code import environment_of
@@ -75,7 +82,7 @@ def test_healing_waits_until_all_members_have_run_this_release(tmp_path):
 
         old.code = {}
         old.start()
-        wait_until_green(others[0])
+        wait_until_upgraded(others[0])
         old.stop()
         wait_until_healed(others[0], old)
         assert copies(others) == [2] * len(keys)

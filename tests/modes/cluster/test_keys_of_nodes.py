@@ -149,7 +149,8 @@ def test_rotate_with_a_new_root_key_refuses_while_a_node_is_down(nodes):
 @pytest.mark.full
 def test_certificate_of_the_cluster_is_a_problem_until_each_node_has_restarted(tmp_path):
     tls = write_certificate(tmp_path, 365, 3)
-    with running(tmp_path, None, console={"enabled": False}, cluster={"tls": tls.section}) as nodes:
+    cluster = {"tls": tls.section, "encrypt": False}  # the certificate names no node, so NATS cannot use it
+    with running(tmp_path, None, console={"enabled": False}, cluster=cluster) as nodes:
         wait_for(lambda: len(problems(nodes[0], "certificate-expiring")) == 3, "problem on all nodes")
         problem = problems(nodes[0], "certificate-expiring")[0]
         assert problem["subject"] == "cluster.tls"

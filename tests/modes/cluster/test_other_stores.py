@@ -58,6 +58,8 @@ def test_members_return_beside_an_empty_store_and_keep_serving(tmp_path, discove
         for node in members:
             node.code = {} if founder == "current" else environment_of(founder, tmp_path / "code")
         found_and_stop(members)
+        # Only stores with the same mode of encryption can recognize each other.
+        configure(strangers, encrypt=founder == "current")
         start_together(strangers)
         # The log of the empty store becomes the longer one.
         write_objects(client(strangers[0]), "other")
@@ -119,6 +121,7 @@ def test_nodes_that_know_one_peer_found_one_store_by_gossip(tmp_path, peers):
 def test_nodes_found_one_store_with_a_node_of_the_last_release(tmp_path, discovery):
     with stopped_nodes(tmp_path, discovery=discovery) as nodes:
         nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
+        configure(nodes[1:], encrypt=False)
         start_together(nodes)
         write_objects(client(nodes[0]))
         check_objects(nodes)
@@ -158,9 +161,11 @@ LogWriter.joined = join_late
 
 
 @pytest.mark.full
-def test_node_of_a_new_cluster_goes_back_to_the_last_release(tmp_path):
+def test_node_of_an_unencrypted_cluster_goes_back_to_the_last_release(tmp_path):
     with stopped_nodes(tmp_path) as nodes:
+        configure(nodes, encrypt=False)
         found_and_stop(nodes)
+        del nodes[0].settings["cluster"]["encrypt"]
         nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
         start_together(nodes)
         write_objects(client(nodes[0]), "later")

@@ -425,8 +425,10 @@ class RaftEngine(SqliteEngine):
             self.tls = await load_tls(self._cluster, self._path, address, is_encrypted=self.is_encrypted)
             mismatch = partial(log_mismatch, self._cluster, self.tls.nats)
             is_old = partial(has_old_log_server, self._cluster, self.tls.nats)
+            stored = stored_node(self._path).members
+            members = [address for name, address in stored.items() if name != self._identity.full]
             self._start_check = StartCheck(
-                self.client, self._identity, others, mismatch, is_old, has_joined=not is_new
+                self.client, self._identity, others, mismatch, is_old, stored_members=members
             )
         await self._start_check.check(asks_itself=self._is_starting, is_starting=self._is_starting)
 

@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Iterable
+from functools import partial
 from typing import Any
 
 import pytest
@@ -9,7 +10,7 @@ from bleepstore.metadata import MetadataFailed
 from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_identity import Identity
-from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret
+from bleepstore_metadata_raft.network.internal_http.faults import OtherSecret, encrypted
 from bleepstore_metadata_raft.startup.start_check import StartCheck
 
 pytestmark = pytest.mark.anyio
@@ -111,3 +112,18 @@ async def test_member_refused_by_most_members_has_wrong_secret_although_other_pe
 
     with pytest.raises(MetadataFailed, match=r"cluster\.secret: differs"):
         await StartCheck(client, ME, addresses, is_silent, is_silent).check(asks_itself=False)
+
+
+async def test_only_members_with_another_mode_of_encryption_stop_a_node() -> None:
+    client = Others(a=encrypted("a"), b=encrypted("b"), c=encrypted("c"))
+
+    async def addresses() -> list[str]:
+        return [f"{name}:1" for name in "abcde"]
+
+    async def is_silent(address: str) -> None:
+        return None
+
+    start_check = partial(StartCheck, client, ME, addresses, is_silent, is_silent)
+    await start_check(stored_members=["d:1", "e:1"]).check(asks_itself=False)
+    with pytest.raises(MetadataFailed, match=r"cluster\.encrypt: differs"):
+        await start_check(stored_members=["a:1", "b:1"]).check(asks_itself=False)

@@ -45,20 +45,20 @@ class StartCheck:
         log_mismatch: Callable[[str], Awaitable[Mismatch | None]],
         has_old_log_server: Callable[[str], Awaitable[bool]],
         *,
-        has_joined: bool = True,
+        stored_members: Collection[str] = (),
     ) -> None:
         """Prepare the check of a starting node.
 
         ``others``: addresses of the other nodes that are known. ``log_mismatch``: how the NATS server of a
         node differs in secret or encryption; that server answers before the node does.
-        ``has_old_log_server``: whether a release before 0.8 has started that server. ``has_joined``: a new
-        node waits next to nodes with another mode of encryption, so that ``cluster status`` can ask it why.
+        ``has_old_log_server``: whether a release before 0.8 has started that server. ``stored_members``: the
+        addresses of the other members in this node's database.
         """
         self._client = client
         self._identity = identity
         self._others = others
         self._log_mismatch = log_mismatch
-        self._has_joined = has_joined
+        self._stored_members = set(stored_members)
         self._has_old_log_server = has_old_log_server
         self._reported: set[str] = set()
         self.is_member = False
@@ -111,21 +111,22 @@ class StartCheck:
         """If only a few nodes differ, their settings are wrong and not those of this node."""
         # The peers may include addresses without a node, so the members are also counted alone.
         members = {member.address for member in self._client.membership.others} & others
-        refusals: dict[type[Mismatch], str] = {OtherSecret: OTHER_SECRET}
-        if self._has_joined:
-            refusals[OtherMode] = OTHER_MODE
-        for kind, refusal in refusals.items():
-            differing = {address for address, mismatch in mismatches.items() if isinstance(mismatch, kind)}
-            if any(2 * len(differing & group) > len(group) for group in (others, members)):
-                raise MetadataFailed(refusal.format(addresses=", ".join(sorted(differing))))
+        refused = {address for address, mismatch in mismatches.items() if isinstance(mismatch, OtherSecret)}
+        if _is_majority(refused, others) or _is_majority(refused, members):
+            raise MetadataFailed(OTHER_SECRET.format(addresses=", ".join(sorted(refused))))
+
+        # Empty peers may have founded an encrypted store while all members were down, so they do not count.
+        # A new node knows no members. It waits, so that ``cluster status`` can ask it why.
+        differing = {address for address, mismatch in mismatches.items() if isinstance(mismatch, OtherMode)}
+        if _is_majority(differing, self._stored_members):
+            raise MetadataFailed(OTHER_MODE.format(addresses=", ".join(sorted(differing))))
 
         for address in sorted(mismatches.keys() - self._reported):
-            mismatch = mismatches[address]
-            if isinstance(mismatch, OtherSecret):
+            if address in refused:
                 log.error("the node at %s has a different cluster.secret and cannot join", address)
-            elif not isinstance(mismatch, OtherMode):
-                log.error("%s", mismatch)
-            elif self._has_joined:
+            elif address not in differing:
+                log.error("%s", mismatches[address])
+            elif self._stored_members:
                 log.error(OTHER_MODE.format(addresses=address))
         self._reported |= mismatches.keys()
 
@@ -143,3 +144,7 @@ class StartCheck:
         except StorageFault:
             is_other = address != self._client.membership.me.address
             return await self._log_mismatch(address) if is_other else None
+
+
+def _is_majority(addresses: set[str], group: set[str]) -> bool:
+    return 2 * len(addresses & group) > len(group)
