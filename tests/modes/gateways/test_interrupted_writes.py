@@ -165,19 +165,3 @@ def test_read_completes_the_write_of_a_worker_that_waits_for_the_cloud(
             finally:
                 released.set()
                 server.kill()
-
-
-@pytest.mark.full
-def test_delayed_delete_removes_a_later_object_if_the_cloud_ignores_its_precondition(tmp_path: Path) -> None:
-    """This is the risk of ``conditions: single_writer`` that the manual describes."""
-    with cluster(tmp_path, "aws(minio)") as ((killed, second, _), proxy), ThreadPoolExecutor(1) as threads:
-        s3 = client(second)
-        s3.put_object(Bucket="bucket", Key="key", Body=b"old")
-        delete = HeldWrite(proxy, "key", "DELETE")
-        threads.submit(single_attempts(killed).delete_object, Bucket="bucket", Key="key")
-        wait_for(lambda: delete.request)
-        killed.kill()
-        killed.start()
-        s3.put_object(Bucket="bucket", Key="key", Body=b"acknowledged")
-        delete.arrive()
-        assert read(s3, "key") == "NoSuchKey"

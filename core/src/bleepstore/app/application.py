@@ -413,8 +413,11 @@ class App:
             await metadata.start()
         await self._bind_served_bucket(metadata, storage, serves=record)
         if checks_cloud and not is_missing:
-            await self._check_cloud(objects, metadata.store_id, is_new=metadata.fresh, serves=record)
+            store_id = None if metadata.replicated else metadata.store_id
+            await self._check_cloud(objects, store_id, is_new=metadata.fresh, serves=record)
         await self._start_objects(objects, claim)
+        if checks_cloud and metadata.replicated:  # only now is it known that the node may write there
+            await self._check_cloud(objects, metadata.store_id, is_new=False, serves=record)
         return await self._new_services(metadata, storage, objects, record=record)
 
     async def _new_services(

@@ -131,7 +131,8 @@ async def check_cloud(
 ) -> None:
     """Refuse a place or a service that a gateway cannot write to safely, before its backend starts.
 
-    ``store_id`` is ``None`` if the database does not exist yet. Raises ConfigError, StorageFault.
+    ``store_id`` is ``None`` if the database does not exist yet, or a node has not started its storage.
+    Raises ConfigError, StorageFault.
     """
     if not isinstance(objects, GatewayObjects) or objects.is_read_only:
         return
@@ -146,7 +147,9 @@ async def check_cloud(
         await check_place_unused(settings, objects)
 
     # The tests of the service write objects, which must not reach the place of another store.
-    may_write = (is_new or is_served) if owner is None else owner == store_id
+    # A node does not know yet whether it may create the marker, so it is checked again after its start.
+    may_create = is_served or (is_new and not objects.metadata.replicated)
+    may_write = may_create if owner is None else owner == store_id
     cloud = cloud_of(objects.storage)
     if cloud is None or not may_write:
         return

@@ -145,9 +145,17 @@ def check_target_outside(settings: Settings, url: str, target: Any) -> None:
 
 
 def bucket_warnings(settings: Settings) -> Iterator[str]:
-    """Warn at the start, when it is unknown whether two endpoints lead to the same service."""
+    """The warnings about the settings of a gateway."""
+    # At the start, it is unknown whether two endpoints lead to the same service.
     if _is_inside(settings, str(getattr(settings.sections.get("backup"), "to", ""))):
         yield f"backup.to: {MAY_BE_INSIDE}"
+    # Only its peers can tell a node whether it founds a cluster or joins one, so this is not an error.
+    if settings.metadata.engine == "raft" and is_single_writer(settings):
+        yield (
+            "storage.aws.conditions: is single_writer, with which a cluster can lose acknowledged writes: a "
+            "new cluster refuses to start, and an existing one reports a problem; remove the setting, or run "
+            "a single server"
+        )
 
 
 def banner_lines(settings: Settings, *, is_trial: bool) -> list[str]:

@@ -59,6 +59,7 @@ from bleepstore.metadata.commands import CommitObject, CommitPart
 from bleepstore.metadata.version_ids import VERSIONING
 from bleepstore.objects.encryption.bucket_defaults import BucketDefaults
 from bleepstore.objects.name_rules import check_key
+from bleepstore.objects.storage_guard import guard_of
 from bleepstore.objects.streams import open_object
 from bleepstore.storage import BlobMissing, StorageBackend, TokenMismatch, Unsupported
 
@@ -169,6 +170,8 @@ class ObjectStore(ABC):
             raise Unsupported("--claim is only for gateways, and this storage backend is not one")
         if self.metadata.attached:  # a running server may own the store
             await self.storage.attach(self.metadata.store_id)
+        elif (guard := guard_of(self.metadata)) is not None:
+            await guard.start(self.storage)
         else:
             await self.storage.start(self.metadata.store_id, fresh=self.metadata.fresh)
 

@@ -117,6 +117,11 @@ class SqliteEngine(SqliteReads):
         self.store_id = ""
         self.holder = ""
 
+    @property
+    def is_unchanged(self) -> bool:
+        """Whether no command has changed the store until now. ``fresh`` says this of the start."""
+        return self._horizon.seq == 0
+
     def _beside(self, suffix: str) -> Path:
         return self._path.with_name(f"{self._path.name}-{suffix}")
 

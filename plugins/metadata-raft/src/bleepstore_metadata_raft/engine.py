@@ -41,6 +41,7 @@ from bleepstore.metadata import Garbage, MetadataBusy, MetadataFailed, MetadataU
 from bleepstore.metadata.commands import Barrier, Command, ForgetGarbage
 from bleepstore.metadata.encryption import DataKey, KeyAnswer
 from bleepstore.objects.checksums import checksummer
+from bleepstore.objects.storage_guard import StorageGuard
 from bleepstore.sqlite.checkpoints import Checkpoints
 from bleepstore.sqlite.command_queue import CommandQueue
 from bleepstore.sqlite.disk_reserve import DiskReserve
@@ -126,6 +127,9 @@ class RaftEngine(SqliteEngine):
     feature_level = FEATURE_LEVEL
     shares_storage = False
     """Whether all nodes use the same blobs. The storage wrapper sets this before the start."""
+    storage_guard: StorageGuard | None = None
+    founding_refusal = ""
+    """The reason why this node must not found a cluster. The storage wrapper also sets these two."""
 
     def __init__(self, path: Path, cluster: ClusterSettings) -> None:
         # The log is durable. After a power cut the node applies again the entries that its database has lost.
@@ -441,6 +445,7 @@ class RaftEngine(SqliteEngine):
                 tls=self.tls,
                 discovery=self._discovery,
                 start_check=self._start_check,
+                founding_refusal=self.founding_refusal,
             ).make_log()
             await self._log.start()
         if is_new:

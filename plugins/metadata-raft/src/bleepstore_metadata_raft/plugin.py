@@ -130,10 +130,12 @@ class RaftPlugin:
         """The checks of this node's place in the cluster."""
         if context.settings.metadata.engine != self.name:
             return ()
+        from bleepstore_metadata_raft.files.place_guard import place_problems
         from bleepstore_metadata_raft.files.tasks import file_problems
         from bleepstore_metadata_raft.problems.node_problems import LogCopies, service_problems
         from bleepstore_metadata_raft.problems.other_stores import other_store_problems
         from bleepstore_metadata_raft.problems.postgres_problems import postgres_problems
+        from bleepstore_metadata_raft.problems.single_writer import single_writer_problems
         from bleepstore_metadata_raft.problems.site_problems import site_problems
         from bleepstore_metadata_raft.problems.tls_problems import certificate_check, encryption_problems
         from bleepstore_metadata_raft.problems.unfinished_upgrade import upgrade_problems
@@ -143,6 +145,8 @@ class RaftPlugin:
             ProblemCheck(name="copies of the log", run=LogCopies().problems),
             ProblemCheck(name="PostgreSQL as the log", run=postgres_problems),
             ProblemCheck(name="stores of the peers", run=other_store_problems),
+            ProblemCheck(name="storage of the members", run=place_problems),
+            ProblemCheck(name="preconditions of the cloud", run=single_writer_problems),
             ProblemCheck(name="copies of files", run=file_problems),
             ProblemCheck(name="weights and zones", run=site_problems),
             ProblemCheck(name="feature level of the cluster", run=upgrade_problems),

@@ -28,6 +28,7 @@ from bleepstore.objects.gateway.served_values import served_date, served_etag
 from bleepstore.objects.gateway.upstream_body import known_checksum
 from bleepstore.objects.gateway.upstream_encryption import for_row, is_sse_c
 from bleepstore.objects.server_body import MD5, RunningDigests
+from bleepstore.objects.storage_guard import guard_of
 from bleepstore.storage import (
     AccessRefused,
     BackendFailed,
@@ -89,6 +90,8 @@ async def adopt(
     log_level = logging.DEBUG if is_served else logging.INFO
     for _ in range(MAX_ATTEMPTS):
         upstream = await engines.storage.stat(name)
+        if seq and (guard := guard_of(engines.metadata)) is not None:
+            await guard.check_adoption(name, is_missing=upstream is None)
         if upstream is None:
             cloud = cloud_of(engines.storage)
             if seq and cloud is not None:

@@ -19,6 +19,7 @@ from bleepstore_metadata_raft.files.blob_requests import BlobRequests
 from bleepstore_metadata_raft.files.copy_notes import CopyNotes
 from bleepstore_metadata_raft.files.free_space import FreeSpace
 from bleepstore_metadata_raft.files.member_requests import MemberRequests, shared_storage_routes
+from bleepstore_metadata_raft.files.place_guard import PlaceGuard, place_routes
 from bleepstore_metadata_raft.files.repair.repair_schedule import RepairSchedule
 from bleepstore_metadata_raft.files.reports.copy_problems import copy_problems
 from bleepstore_metadata_raft.files.spread_backend import SpreadBackend
@@ -33,6 +34,7 @@ from bleepstore_metadata_raft.network.internal_http.server import (
 )
 from bleepstore_metadata_raft.network.key_requests import key_routes
 from bleepstore_metadata_raft.problems.log_rescue import LogRescue
+from bleepstore_metadata_raft.problems.single_writer import founding_refusal
 from bleepstore_metadata_raft.problems.unfinished_upgrade import upgrade_routes
 from bleepstore_metadata_raft.settings import ClusterSettings
 from bleepstore_metadata_raft.status.log_gate import LogGate
@@ -50,6 +52,8 @@ def wrapper(settings: Settings) -> StorageWrapper:
     def wrap(storage: StorageBackend, metadata: MetadataEngine) -> StorageBackend:
         if not isinstance(metadata, RaftEngine):
             return storage
+        metadata.storage_guard = PlaceGuard(settings, metadata, storage)
+        metadata.founding_refusal = founding_refusal(settings)
         if storage.capabilities.shared:
             metadata.shares_storage = True
             return storage
@@ -129,6 +133,7 @@ async def serve(services: Services) -> None:
         **upgrade_routes(metadata),
         **problem_routes(services.problems),
         **key_routes(services),
+        **place_routes(services),
     }
     if schedule is None:
         routes = {**routes, **shared_storage_routes()}

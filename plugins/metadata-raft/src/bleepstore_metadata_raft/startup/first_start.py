@@ -34,7 +34,7 @@ from bleepstore_metadata_raft.membership.old_nodes import is_too_old, old_nodes_
 from bleepstore_metadata_raft.network.internal_http.client import Client
 from bleepstore_metadata_raft.network.internal_http.faults import Mismatch, encrypted, not_encrypted
 from bleepstore_metadata_raft.network.node_discovery import Discovery
-from bleepstore_metadata_raft.network.start_wait import StartWait
+from bleepstore_metadata_raft.network.start_wait import MAX_DELAY, StartWait
 from bleepstore_metadata_raft.replication.log_role import MIN_CLUSTERED, LogPlan, LogRole
 from bleepstore_metadata_raft.replication.replica import OTHER_LOG
 from bleepstore_metadata_raft.replication.stored_node import StoredNode
@@ -92,6 +92,7 @@ class FirstStart:
         start_check: StartCheck,
         log_name: str = "",
         database_log: Log | None = None,
+        founding_refusal: str = "",
     ) -> None:
         """Prepare the first start of this node.
 
@@ -104,6 +105,7 @@ class FirstStart:
         self._discovery = discovery
         self._start_check = start_check
         self._database_log = database_log
+        self._founding_refusal = founding_refusal
         self._last_index = math.inf
         """The end of the log in PostgreSQL at the previous attempt."""
         self._is_open = cluster.discovery != "static"
@@ -138,6 +140,7 @@ class FirstStart:
             await self._server.stop()
             return await self._join(members, mismatches)
         if self._database_log is None and not others and not self._is_open:
+            await self._check_may_found()
             return LogPlan(LogRole.KEEPER, may_found=True)
 
         await self._server.start()
@@ -150,7 +153,17 @@ class FirstStart:
         if self._is_open and not self._is_founder:
             raise _MustWait(NO_FOUNDER)
         self._newcomers.is_answering = True
-        return await self._found(others, unresolved)
+        plan = await self._found(others, unresolved)
+        await self._check_may_found()
+        return plan
+
+    async def _check_may_found(self) -> None:
+        has_log = self._database_log is not None and self._last_index > 0  # its members may be down
+        if has_log or not self._founding_refusal:
+            return
+        if self._newcomers.is_answering:  # the peers must hear this node, or they would wait and not refuse
+            await asyncio.sleep(3 * MAX_DELAY)
+        raise MetadataFailed(self._founding_refusal)
 
     async def _ask_peers(self, addresses: Sequence[str]) -> tuple[dict[str, Answer], list[Mismatch]]:
         """The statuses of the members that answer, and how other nodes or their NATS servers differ."""

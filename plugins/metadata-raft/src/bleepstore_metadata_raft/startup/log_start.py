@@ -52,6 +52,7 @@ class LogStart:
     tls: NodeTls
     discovery: Discovery
     start_check: StartCheck
+    founding_refusal: str = ""
 
     async def make_log(self) -> tuple[Log, LogPlan]:
         """The log, not yet started, and how this node uses it. Raises ConfigError, MetadataFailed.
@@ -131,6 +132,7 @@ class LogStart:
             start_check=self.start_check,
             log_name=log_name,
             database_log=database_log,
+            founding_refusal=self.founding_refusal,
         )
 
     async def _plan_from_members(self, members: dict[str, str]) -> LogPlan | None:
