@@ -47,7 +47,7 @@ ME = Authentication(identity=Identity(account=Account(id="me", display_name=""),
 class FakeMetadata:
     """Metadata of one bucket without objects. It logs its calls."""
 
-    replicated = strong = is_cut_off = False
+    replicated = strong = is_cut_off = may_miss_revocations = False
     has_lease = True
     iam_seq = copy_reads = None
 

@@ -55,7 +55,7 @@ def listen(clock, monkeypatch):
         x.bucket = None
         x.query = query or {}
         x.authentication = Authentication(identity=Identity(signature=ALGORITHM, expires=expires))
-        metadata = SimpleNamespace(iam_seq=1, is_cut_off=False)
+        metadata = SimpleNamespace(iam_seq=1, is_cut_off=False, may_miss_revocations=False)
         x.services = SimpleNamespace(shared={}, metadata=metadata, clock=clock)
         listener = BucketListener(x, "", None)
         await listener._authorize()

@@ -167,8 +167,8 @@ def check_partition(cluster: Cluster) -> None:
         # The promise is about a time, so the test does not wait for HAProxy's verdict.
         time.sleep(max(0, began + READY_SECONDS + CHECK_SECONDS + SLACK - time.monotonic()))
         assert secrets.statuses(url) == DELETED
-        # Only HAProxy protects the clients: the node itself still has the object and accepts the key.
-        assert secrets.statuses(isolated.url) == EXISTING
+        # The node itself still returns the object to root, but refuses the user.
+        assert secrets.statuses(isolated.url) == {200: ROUND, 503: ROUND}
         # It ends each connection, so that clients of a load balancer for TCP do not stay with it.
         reply = isolated.s3.head_object(Bucket=secrets.bucket, Key="kept")
         assert reply["ResponseMetadata"]["HTTPHeaders"]["connection"] == "close"

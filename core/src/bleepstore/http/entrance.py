@@ -26,6 +26,7 @@ from bleepstore.http.forwarded import TrustedProxies
 from bleepstore.http.headers import decode_headers, parse_query
 from bleepstore.http.isolated_node import CUT_OFF, SHORT_WAIT, catch_up, is_doubtful
 from bleepstore.http.mounting import MountedExchange
+from bleepstore.http.revocations import check_identity, check_named_key
 from bleepstore.metadata import MetadataBusy
 from bleepstore.shares import ACCOUNT
 
@@ -100,10 +101,13 @@ async def authenticate(x: Exchange) -> Authentication:
 
     From here on, the request counts for the share of its account and user.
     """
+    metadata = x.services.metadata
+    was_stale = metadata.replicated and check_named_key(x)
+
     if x.method != "GET":
         # An upload is authorized again if this number changes while its body arrives. Read it before the
         # user is loaded, or a change of permissions in between would go unnoticed.
-        x.rights_seq = x.services.metadata.iam_seq
+        x.rights_seq = metadata.iam_seq
 
     for authenticator in x.services.authenticators:
         authentication = await authenticator.authenticate(x)
@@ -111,6 +115,8 @@ async def authenticate(x: Exchange) -> Authentication:
             break
     else:
         authentication = _ANONYMOUS
+    if metadata.replicated:
+        check_identity(x, authentication.identity, was_stale=was_stale)
 
     # A connection beyond the server's limit now replaces another one, or gets a 503. That depends on its
     # account and user, so they are set first.
@@ -152,6 +158,7 @@ class Service(ABC):
         try:
             operation = await self.find(x)
             x.operation = operation
+            check_named_key(x)  # a refused client does not wait for the other nodes
 
             is_read = x.method in ("GET", "HEAD") or operation.name.startswith(("Get", "List"))
             if not is_read and not x.services.metadata.has_lease:

@@ -1,8 +1,8 @@
 """Replies of a cluster node that has lost contact with the other nodes, or has not caught up since its start.
 
-The node continues to serve the objects that it has. It must not reply that something does not exist, because
-other nodes may have written it. It sends a 503 instead. SDKs then repeat the request, possibly to another
-node.
+The node continues to serve the objects that it has, to the clients that ``revocations`` admits. It must not
+reply that something does not exist, because other nodes may have written it. It sends a 503 instead. SDKs
+then repeat the request, possibly to another node.
 
 Writes have a stricter rule, because a client gives up a whole upload after one 404. Other nodes stop waiting
 for this one when its lease ends, which is long before it counts as cut off.

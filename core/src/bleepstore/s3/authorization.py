@@ -319,8 +319,9 @@ async def authorize_again(x: Exchange) -> None:
 
 def may_have_changed(x: Exchange) -> bool:
     """Whether any bucket or user may have changed since the request was authorized. This check is fast."""
-    iam_seq = x.services.metadata.iam_seq  # None if the engine does not count changes
-    return iam_seq is None or iam_seq != x.rights_seq
+    metadata = x.services.metadata
+    iam_seq = metadata.iam_seq  # None if the engine does not count changes
+    return iam_seq is None or iam_seq != x.rights_seq or metadata.may_miss_revocations
 
 
 async def authorize_received(

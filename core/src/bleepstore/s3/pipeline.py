@@ -28,6 +28,7 @@ from bleepstore.http.address import MAX_HOST_LENGTH, Addressing
 from bleepstore.http.entrance import authenticate
 from bleepstore.http.isolated_node import CUT_OFF, catch_up, is_doubtful
 from bleepstore.http.rehearsal_hooks import RehearsalHooks
+from bleepstore.http.revocations import check_named_key, must_refuse, refusal
 from bleepstore.metadata import MetadataEngine
 from bleepstore.objects.blob_keeping import keeping_object
 from bleepstore.s3.authorization import (
@@ -142,13 +143,17 @@ class Pipeline:
         try:
             reply = await process(x)
         except S3Error as error:
-            error.headers |= cors_headers
+            if not must_refuse(x):  # they show the stored rules
+                error.headers |= cors_headers
             raise
         reply.headers |= cors_headers
         return reply
 
     async def _preflight(self, x: Exchange) -> Reply:
-        """The reply to OPTIONS, or a 503 if this node may lack the rule that allows the request."""
+        """The reply to OPTIONS, or a 503 if this node may have outdated rules."""
+        if x.bucket_name is not None and must_refuse(x):
+            raise refusal()
+
         was_stale = self._services.metadata.is_cut_off
         try:
             return await preflight(x)
@@ -159,6 +164,7 @@ class Pipeline:
 
     async def _process_in_cluster(self, x: Exchange) -> Reply:
         """The reply of a node that may have lost contact with the rest of the cluster."""
+        check_named_key(x)  # a refused client does not wait for the other nodes
         if not self._services.metadata.is_cut_off:
             return await self._process_unless_doubtful(x)
 

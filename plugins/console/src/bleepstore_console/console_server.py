@@ -70,6 +70,9 @@ class ConsoleServer(ABC):
         """The IP address of the visitor."""
         return peer_of(request)
 
+    def check_session(self, access_key: str) -> None:  # noqa: B027 - optional
+        """Raise ClientError if the server cannot know at present whether this key is still valid."""
+
     def check_new_bucket(self, request: Request, name: str) -> None:  # noqa: B027 - optional
         """Check a name for which the server cannot see a reason to refuse it. Raises ClientError."""
 

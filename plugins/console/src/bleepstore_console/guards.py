@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from urllib.parse import urlsplit
 
 from bleepstore.client.hosts import WEBSITE_DOMAIN, is_private_name
-from bleepstore.errors import S3Error
+from bleepstore.errors import RETRY_AFTER, S3Error
 from starlette.datastructures import MutableHeaders
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse
@@ -90,6 +90,8 @@ class Guards:
                 headers = MutableHeaders(scope=message)
                 if scope["path"].startswith(f"{STATIC}/") and message["status"] in (200, 304):
                     headers.setdefault("cache-control", CACHED)
+                if message["status"] == 503:
+                    headers.setdefault("retry-after", RETRY_AFTER)
                 for name, value in HEADERS.items():
                     headers.setdefault(name, value)
             await send(message)

@@ -8,6 +8,7 @@ from typing import Any
 from bleepstore.client import AsgiTransport, Client, ClientError, Transport
 from bleepstore.client.hosts import TrustedProxies
 from bleepstore.exchange import Services
+from bleepstore.http.revocations import ONLY_ROOT
 from bleepstore.http.unknown_domain import new_bucket_refusal
 from bleepstore.secret import Secret
 from bleepstore.settings import ANY_REGION, DefaultSecret
@@ -38,6 +39,7 @@ class OwnServer(ConsoleServer):
         assert services.application is not None
         self._application = services.application
         self._settings = services.settings
+        self._metadata = services.metadata
         self._serves_folder = services.objects.is_watched
         self._authorizers = services.authorizers
         self._proxies = TrustedProxies(services.settings.server.trusted_proxies)
@@ -76,6 +78,11 @@ class OwnServer(ConsoleServer):
 
     def address(self, request: Request) -> str:
         return self._proxies.origin(peer_of(request), "", proxy_headers(request))[0]
+
+    def check_session(self, access_key: str) -> None:
+        # The server refuses each call, but some pages need none or tolerate its failure.
+        if self._metadata.may_miss_revocations and access_key != self._settings.auth.access_key:
+            raise ClientError(503, "ServiceUnavailable", ONLY_ROOT)
 
     def check_new_bucket(self, request: Request, name: str) -> None:
         # The server does not see the visitor's host, under which clients probably also reach the S3 API.

@@ -174,6 +174,7 @@ class _Screen:
 
     async def _response(self, visitor: Visitor) -> Response:
         try:
+            visitor.server.check_session(visitor.session.access_key)
             return await self._handler(visitor)
         except ClientError as error:
             return await error_page(visitor, error)

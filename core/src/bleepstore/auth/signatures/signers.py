@@ -6,6 +6,7 @@ from bleepstore.access import Accounts, Identity
 from bleepstore.auth.users.permanent_keys import find_permanent_key
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange
+from bleepstore.http.revocations import check_identity
 from bleepstore.secret import Secret
 
 
@@ -35,8 +36,10 @@ async def renewed_identity(x: Exchange) -> Identity:
     """The identity of the request, with the current policies.
 
     Raises S3Error as :func:`find_signer` does, and if the access key has another secret key or user now.
+    Raises ServiceUnavailable if a cluster node cannot know the current policies.
     """
     identity = x.identity
+    check_identity(x, identity)
     session = x.identity.session
     if is_current(identity, x):
         return identity

@@ -21,6 +21,7 @@ from bleepstore.http.entrance import enter_share
 from bleepstore.http.headers import is_header
 from bleepstore.http.object_headers import SYSTEM_HEADERS
 from bleepstore.http.rehearsal_hooks import RehearsalHooks, clock_offset
+from bleepstore.http.revocations import check_identity, check_named_key
 from bleepstore.objects.name_rules import check_key, stored_key
 from bleepstore.s3.authorization import authorize, authorize_again
 from bleepstore.s3.content_range import CONTENT_RANGE
@@ -65,6 +66,7 @@ async def post_object(x: Exchange) -> Reply:
     raw.piece = MAX_FIELD_BYTES  # use little memory until the request is authorized
     await in_time(form.read_fields(), MAX_FIELD_BYTES)
     raw.piece = Body.piece
+    was_stale = check_named_key(x, form.fields)
     await authorize_again(x)  # the bucket may have been replaced since the form began
     fields = {name: value.replace(FILENAME, form.filename) for name, value in form.fields.items()}
     refuse_foreign_fields(x, fields)
@@ -77,7 +79,7 @@ async def post_object(x: Exchange) -> Reply:
     if dialect is not None:
         dialect.check_new_key(key)
     x.key = key
-    policy = await _authenticate(x, fields)
+    policy = await _authenticate(x, fields, was_stale=was_stale)
     x.headers = _headers(x, fields)
     x.query = {}
     limit = x.services.settings.server.limits.put_bytes
@@ -92,7 +94,7 @@ async def _store(fields: dict[str, str], x: Exchange) -> Reply:
     return _reply(x, await put_object(x, "s3:ObjectCreated:Post"), fields)
 
 
-async def _authenticate(x: Exchange, fields: dict[str, str]) -> PostPolicy | None:
+async def _authenticate(x: Exchange, fields: dict[str, str], *, was_stale: bool) -> PostPolicy | None:
     """Find the account that signed the policy, and check the form against the policy. Raises S3Error."""
     identity = None
     for authenticator in x.services.authenticators:
@@ -102,6 +104,7 @@ async def _authenticate(x: Exchange, fields: dict[str, str]) -> PostPolicy | Non
     if identity is None and any(name in fields for name in SIGNATURES):
         raise invalid_argument("The signature version of the form is not supported.", "x-amz-algorithm", "")
     x.authentication = Authentication(identity=identity or ANONYMOUS)
+    check_identity(x, x.identity, was_stale=was_stale)
     enter_share(x.identity)
     if "policy" not in fields:
         return None

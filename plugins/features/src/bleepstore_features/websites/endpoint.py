@@ -22,6 +22,7 @@ from bleepstore.auth.policies.named_buckets import is_named
 from bleepstore.auth.refusal_reasons import refusal_reason
 from bleepstore.errors import S3Error
 from bleepstore.exchange import Exchange, Handler, Reply, Services
+from bleepstore.http.revocations import must_refuse, refusal
 from bleepstore.s3.authorization import REQUESTER_PAYS, may
 from bleepstore.s3.error_replies import FAULTS, s3_error
 from bleepstore.s3.object import get
@@ -68,6 +69,8 @@ class WebsiteEndpoint:
             try:
                 if self._refusal is not None:
                     raise self._refusal()
+                if must_refuse(x):  # a redirect reads no object, so the pipeline would not see it
+                    raise refusal()
                 await _load_bucket(x, site)
                 if x.method == "OPTIONS":
                     return await self._pipeline(x)
