@@ -25,6 +25,7 @@ class Store:
 
     def __init__(self) -> None:
         self.iam_seq = 1
+        self.may_miss_revocations = False
         self.restored_at = 0
         self.alice: UserKey | None = ALICE
 
