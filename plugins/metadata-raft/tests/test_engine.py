@@ -193,6 +193,8 @@ async def test_node_without_log_and_other_nodes_is_not_ready_and_never_answers_4
     await async_wait_for(lambda: one.engine.is_cut_off)
     with pytest.raises(MetadataUnavailable, match="no contact"):
         await one.engine.check()
+    assert one.engine.may_miss_revocations
+    assert not two.engine.may_miss_revocations
     assert not two.engine.is_cut_off
     await two.engine.check()
     memory_log.reachable = True
@@ -253,6 +255,8 @@ async def test_entry_that_cannot_be_applied_stops_the_node(
     bucket = await store.make_bucket()
     memory_log.append(b"of a newer version")
     await async_wait_for(lambda: store.engine._writer.has_failed)
+    await async_wait_for(lambda: store.engine._horizon.writer_failed)
+    assert store.engine.may_miss_revocations
     with pytest.raises(MetadataBusy, match="cannot follow the Raft log"):
         await store.put(bucket, "k")
     assert f"entry {len(memory_log.entries)} of the log" in caplog.text

@@ -247,7 +247,8 @@ class RaftEngine(SqliteEngine):
     @property
     def may_miss_revocations(self) -> bool:
         """Whether this node must not trust its copy of the users, keys, policies and ACLs."""
-        return self._cluster.cut_off == "refuse" and self.is_cut_off
+        # A node that has stopped applying entries may still count as having contact.
+        return self._cluster.cut_off == "refuse" and (self.is_cut_off or self._horizon.writer_failed)
 
     @property
     def _refuses_without_contact(self) -> bool:
