@@ -668,7 +668,7 @@ class RaftEngine(SqliteEngine):
         return await self._apply_while_awaited(command)
 
     async def _apply_while_awaited(self, command: Command) -> Any:
-        return await apply_while_awaited(command, self._submit, lambda: self._horizon.absent_at)
+        return await apply_while_awaited(command, self._submit, self._horizon)
 
     async def _release(self) -> None:
         self._stalls.stop()

@@ -94,8 +94,6 @@ async def test_command_that_reaches_the_log_late_is_applied_only_if_its_client_w
     request.has_left_silently = client == "has left silently"
     await two.put(bucket, "k", etag="newer")
 
-    # The node is out of service, and refuses writes until it has read a heartbeat of its own.
-    monkeypatch.setattr(in_service.Service, "accepts_writes", lambda self, now: True)
     link.open()
     (outcome,) = await asyncio.gather(older, return_exceptions=True)
 

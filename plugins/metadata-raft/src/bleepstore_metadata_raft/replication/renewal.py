@@ -15,28 +15,34 @@ from typing import Any
 from bleepstore.metadata import MetadataBusy, MetadataOutage
 from bleepstore.metadata.commands import Barrier, Command, Reserve
 from bleepstore.sqlite.command_queue import CommandOutdated
+from bleepstore.sqlite.concurrency.read_horizon import ReadHorizon
 from bleepstore.sqlite.engine import COMMAND_TIMEOUT
 from bleepstore.waiting_client import CLIENT
 
-ABANDONED = "the client has given up"
+from bleepstore_metadata_raft.membership.clock_check import clock
+
+RETRY_DELAY = 0.1
+"""Seconds between two attempts while the node catches up."""
+
+
+class _Abandoned(MetadataBusy):
+    """The client has given up, and the command was not applied."""
 
 
 async def apply_while_awaited(
-    command: Command,
-    submit: Callable[[Command, float], Awaitable[Any]],
-    absent_at: Callable[[], float],
+    command: Command, submit: Callable[[Command, float], Awaitable[Any]], horizon: ReadHorizon
 ) -> Any:
     """The result of the command. Raises MetadataBusy if its client has left.
 
-    ``absent_at`` returns when this node last found that the log had gone on without it.
+    ``horizon`` has the state of the node.
     """
     client = None if _outlives_client(command) else CLIENT.get()
 
     async def attempt() -> Any:
         # The time comes first, so that a pause after the check makes the command outdated.
         submitted = monotonic()
-        if client is not None and await client.has_left(absent_at()):
-            raise MetadataBusy(ABANDONED)
+        if client is not None and await client.has_left(horizon.absent_at):
+            raise _Abandoned("the client has given up")
         return await submit(command, submitted)
 
     deadline = monotonic() + COMMAND_TIMEOUT
@@ -51,8 +57,15 @@ async def apply_while_awaited(
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(deadline - monotonic()):
             while True:
-                with contextlib.suppress(CommandOutdated):
+                try:
                     return await attempt()
+                except CommandOutdated:
+                    continue
+                except MetadataBusy as refusal:
+                    # After a pause, the node is out of service and refuses commands until it has caught up.
+                    if isinstance(refusal, _Abandoned) or clock() < horizon.lease_end:
+                        raise
+                await asyncio.sleep(RETRY_DELAY)
     raise MetadataOutage(cause)
 
 
