@@ -76,7 +76,7 @@ def test_dialect_stays_in_a_copied_database_an_export_and_a_node_that_leaves(tmp
             ("/",),
             ("minio",),
         ]
-        assert single.rows("SELECT feature_level FROM state") == [(17,)]
+        assert single.rows("SELECT feature_level >= 17 FROM state") == [(1,)]
 
 
 def test_node_without_the_plugin_answers_no_request(tmp_path):

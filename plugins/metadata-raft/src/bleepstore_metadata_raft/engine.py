@@ -223,7 +223,7 @@ class RaftEngine(SqliteEngine):
         writer = self.log_writer
         if writer is None:
             return
-        current_at = await self._contact.current_at(writer.service)
+        current_at = await self._contact.current_at(writer.service, self.log_role)
         if current_at:  # 0 means unknown
             self._horizon.current_at = current_at
 

@@ -8,10 +8,12 @@ from bleepstore.storage import Unavailable
 from bleepstore_metadata_raft.membership.clock_check import clock
 from bleepstore_metadata_raft.membership.in_service import LEASE
 from bleepstore_metadata_raft.membership.members import Member, Membership
+from bleepstore_metadata_raft.replication.log_role import LogRole
 from bleepstore_metadata_raft.status import last_contact
 from bleepstore_metadata_raft.status.last_contact import ALONE, Contact, is_recent
 
 pytestmark = pytest.mark.anyio
+CLUSTERED = LogRole.CLUSTERED
 
 
 class Others:
@@ -34,7 +36,7 @@ def service(read_back: int) -> Any:
 
 async def test_recent_heartbeat_proves_contact_without_requests() -> None:
     now = clock()
-    assert await Contact(Others("a", "b")).current_at(service(now)) == now  # type: ignore[arg-type]
+    assert await Contact(Others("a", "b")).current_at(service(now), CLUSTERED) == now
 
 
 @pytest.mark.parametrize(
@@ -50,8 +52,22 @@ async def test_recent_heartbeat_proves_contact_without_requests() -> None:
 async def test_contact_without_log_needs_answers_of_most_nodes(
     answers: dict[str, tuple[bool, int]], knows: bool
 ) -> None:
-    current_at = await Contact(Others("a", "b", **answers)).current_at(service(0))  # type: ignore[arg-type]
+    current_at = await Contact(Others("a", "b", **answers)).current_at(service(0), CLUSTERED)
     assert is_recent(current_at) == knows
+
+
+@pytest.mark.parametrize(
+    ("role", "members", "harmless"),
+    [(None, 3, 0), (LogRole.CLIENT, 3, 0), (CLUSTERED, 4, 1), (CLUSTERED, 7, 2)],
+)
+async def test_silent_nodes_that_could_have_a_working_log_end_the_contact(
+    role: LogRole | None, members: int, harmless: int
+) -> None:
+    """They may delete keys, although they are a minority."""
+    names = "abcdef"[: members - 1]
+    for silent in (harmless, harmless + 1):
+        contact = Contact(Others(*names, **dict.fromkeys(names[silent:], (False, 7))))
+        assert is_recent(await contact.current_at(service(0), role)) == (silent == harmless)
 
 
 async def test_node_that_is_catching_up_does_not_prove_contact() -> None:
@@ -60,8 +76,8 @@ async def test_node_that_is_catching_up_does_not_prove_contact() -> None:
             return {"in_service": False, "applied": 7, "catching_up": True}
 
     long_ago = clock() - 2 * LEASE
-    contact = Contact(Restarted("a", "b"))  # type: ignore[arg-type]
-    assert await contact.current_at(service(long_ago)) == long_ago
+    contact = Contact(Restarted("a", "b"))
+    assert await contact.current_at(service(long_ago), CLUSTERED) == long_ago
 
 
 def test_unknown_contact_is_not_recent_just_after_a_boot(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -70,4 +86,4 @@ def test_unknown_contact_is_not_recent_just_after_a_boot(monkeypatch: pytest.Mon
 
 
 async def test_single_node_always_has_contact() -> None:
-    assert await Contact(Others()).current_at(service(0)) == ALONE  # type: ignore[arg-type]
+    assert await Contact(Others()).current_at(service(0), CLUSTERED) == ALONE
