@@ -10,7 +10,12 @@ from bleepstore_metadata_raft.replication.stored_node import stored_node
 from bleepstore_metadata_raft.startup.encryption_mode import record_path
 from bleepstore_metadata_raft.startup.node_tls import certificate_path
 
-from tests.support.cluster.cluster_commands import cluster, wait_for_kind, wait_until_green
+from tests.support.cluster.cluster_commands import (
+    cluster,
+    wait_for_kind,
+    wait_until_green,
+    wait_until_upgraded,
+)
 from tests.support.cluster.cluster_nodes import Node, client
 from tests.support.cluster.first_starts import (
     check_objects,
@@ -73,6 +78,8 @@ def test_upgraded_cluster_keeps_its_mode_until_the_step_and_never_falls_back(
         assert "cluster.encrypt: differs" in refusal(third)
         configure([third], encrypt=True, secret="a-new-secret")
         third.start()
+        wait_until_upgraded(first)
+        assert cluster(first, "finish-upgrade")[0] == 0
         wait_until_green(first)
         check_objects(nodes)
         assert stat.S_IMODE(certificate_path(database(first)).stat().st_mode) == 0o600

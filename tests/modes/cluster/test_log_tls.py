@@ -277,7 +277,8 @@ def test_nodes_that_differ_in_the_encryption_of_the_log_say_so(tmp_path: Path) -
             assert node.stop() == 0
         for node in (first, second):
             node.cluster["encrypt"] = True
-        start_all(nodes)
+        third.start()  # it would refuse to start after the others
+        start_all([first, second])
         first.wait_for_line("cluster.encrypt: this node encrypts")
         third.wait_for_line("cluster.encrypt: this node does not encrypt")
         wait_for(lambda: "log-tls-differs" in first.problems(), first.problems)

@@ -158,7 +158,7 @@ def shared_file(sections: dict | None = None, **cluster: object) -> dict:
     [
         (shared_file(), "address and ports"),
         (shared_file(peers=[], secret=""), "cluster.secret"),
-        (shared_file(encrypt=True, tls={"key": "node.key"}), "cluster.tls"),
+        (shared_file(encrypt=True), "cluster.tls"),
     ],
 )
 def test_shared_file_without_address_passes_with_a_note_but_does_not_serve(sections, unchecked):

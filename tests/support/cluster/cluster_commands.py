@@ -15,7 +15,7 @@ from tests.support.cluster.cluster_nodes import Node
 from tests.support.waiting import wait_for
 
 PATIENCE = 180.0
-AFTER_UPGRADE = {"cluster-not-encrypted"}
+AFTER_UPGRADE = {"cluster-not-encrypted", "upgrade-not-finished"}
 """The problems that a cluster of an earlier release has until the operator takes their steps."""
 
 

@@ -52,7 +52,7 @@ def complete_shared_file(settings: Settings) -> tuple[Settings, list[str]]:
     unchecked = ["the node's address and ports"]
     if not cluster.secret:
         unchecked.append("whether it needs cluster.secret")
-    if cluster.demands_encryption and cluster.tls != TlsSettings():
+    if cluster.demands_encryption:
         # The certificate must name the node, and its path may be in the same variables.
         cluster = replace(cluster, tls=TlsSettings())
         unchecked.append("cluster.tls")
