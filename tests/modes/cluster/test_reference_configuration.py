@@ -43,6 +43,10 @@ def test_first_start_logs_no_error_and_names_node_and_cluster(hosts):
     assert len(stores) == 1
 
 
+def test_secret_alone_encrypts_the_traffic(hosts):
+    assert all(host.is_encrypted() for host in hosts)
+
+
 def test_conditional_write_through_each_node_has_one_winner(hosts):
     hosts[0].call("put_object", Bucket="bucket", Key="lock", IfNoneMatch="*")
     for host in hosts[1:]:

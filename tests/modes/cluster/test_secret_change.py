@@ -10,7 +10,8 @@ import pytest
 
 from tests.modes.cluster.shortened_log import start
 from tests.support.cluster.cluster_commands import cluster
-from tests.support.cluster.cluster_nodes import Node, client, running
+from tests.support.cluster.cluster_nodes import PORT, Node, client, running
+from tests.support.cluster.node_ports import is_encrypted
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.waiting import wait_for
 
@@ -59,6 +60,8 @@ def test_secret_changed_while_all_nodes_are_stopped_keeps_the_store(
         set_new_secret(forgotten)
         start(forgotten)
         wait_for(lambda: cluster(first, "status")[0] == 0, "a cluster without problems")
+        if not log_settings:
+            assert all(is_encrypted(node.address.partition(":")[0], PORT) for node in nodes)
         for node in nodes:
             for key, body in {**OBJECTS, "later": OBJECTS["file"]}.items():
                 assert client(node).get_object(Bucket="bucket", Key=key)["Body"].read() == body

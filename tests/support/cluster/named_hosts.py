@@ -18,6 +18,7 @@ import pytest
 import yaml
 
 from tests.support.cluster.cluster_nodes import client
+from tests.support.cluster.node_ports import is_encrypted
 from tests.support.cluster.virtual_network import Machine, make_network
 from tests.support.commands import run_command
 from tests.support.forking import CHOSEN, fork, release_warm, shared_warm
@@ -119,6 +120,10 @@ class Host(ServerProcess):
     def kill(self) -> None:
         super().kill()
         self._set_running(False)
+
+    def is_encrypted(self) -> bool:
+        """Whether its ports for other nodes use TLS. It must keep a copy of the log."""
+        return self.machine.run(lambda: is_encrypted(self.ip, PORT))
 
     def lose_disk(self) -> None:
         shutil.rmtree(self.data)
