@@ -31,7 +31,7 @@ secrets:
   accessKey: {name: "", key: rootUser}
   secretKey: {name: "", key: rootPassword}
   keyFile: {name: "", key: keyFile}               # a random line of at least 32 characters
-  clusterSecret: {name: "", key: clusterSecret}   # only in a cluster
+  clusterSecret: {name: "", key: clusterSecret}   # only in a cluster; it encrypts the traffic, so it must be random
   metricsToken: {name: "", key: metricsToken}     # only with serviceMonitor.enabled
   rootKey: {name: "", key: ""}                    # if set, all new objects are encrypted
   backupKey: {name: "", key: backupKey}           # only with backup.to; from `bleepstore key create`
@@ -55,8 +55,7 @@ groups: {}
 policies: {}
 
 # Additional settings, as in bleepstore.yaml. Write a secret as "${NAME}", and set NAME in `env`.
-# For example, TLS between the pods of a cluster, with the files in extraVolumes. Read "TLS between the pods" first.
-#   cluster: {tls: {certificate: /cluster-tls/tls.crt, key: /cluster-tls/tls.key, log: true}}
+# For a cluster that release 0.8 or earlier created, read "TLS between the pods" before you add or replace a node.
 config: {}
 env: []
 envFrom: []

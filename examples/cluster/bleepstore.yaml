@@ -10,4 +10,4 @@ metadata:
 cluster:
   bind_addr: ":9100"      # also uses ports 9101 and 9102. Other nodes use the address from which this node connects
   peers: [10.0.0.1:9100, 10.0.0.2:9100, 10.0.0.3:9100]
-  secret: a-long-random-text
+  secret: a-long-random-text      # encrypts the traffic between the nodes. Create it: openssl rand -hex 32

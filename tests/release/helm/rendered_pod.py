@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ import httpx
 from botocore.config import Config
 
 from tests.release.helm.helm_chart import NAME, SECRETS, Document, pod_template
+from tests.support.cluster.node_ports import is_encrypted
 from tests.support.commands import command
 from tests.support.shell import environment
 from tests.support.waiting import PATIENCE, wait_for
@@ -33,7 +34,9 @@ class Pod:
         address: str,
         addresses: Sequence[str],
         number: int = 0,
+        code: Mapping[str, str] | None = None,
     ) -> None:
+        """``code``: the image is an earlier release, from ``release_code.environment_of``."""
         self.name = f"{NAME}-{number}"
         self.address = address
         self.folder = folder
@@ -42,7 +45,7 @@ class Pod:
         (self._container,) = self._spec["containers"]
         self._mounts = {mount["name"]: mount["mountPath"] for mount in self._container["volumeMounts"]}
         self._write_volumes()
-        self._environ = self._variables(addresses)
+        self._environ = {**self._variables(addresses), **(code or {})}
         with (folder / "log").open("wb") as log:
             self._process = subprocess.Popen(
                 self._command(self._container["args"]), env=self._environ, cwd=folder, stdout=log, stderr=log
@@ -102,9 +105,15 @@ class Pod:
         labels = pod_template(self._objects)["metadata"]["labels"]
         return selector.items() <= {**labels, "statefulset.kubernetes.io/pod-name": f"{NAME}-0"}.items()
 
+    def _port(self, name: str) -> int:
+        return next(entry["containerPort"] for entry in self._container["ports"] if entry["name"] == name)
+
     def url(self, port: str = "s3") -> str:
-        numbers = {entry["name"]: entry["containerPort"] for entry in self._container["ports"]}
-        return f"http://{self.address}:{numbers[port]}"
+        return f"http://{self.address}:{self._port(port)}"
+
+    def is_encrypted(self) -> bool:
+        """Whether its ports for other pods use TLS."""
+        return is_encrypted(self.address, self._port("internal"))
 
     def get(self, port: str, path: str, **headers: str) -> httpx.Response:
         return httpx.get(self.url(port) + path, headers=headers, timeout=PATIENCE, trust_env=False)

@@ -14,6 +14,8 @@ from botocore.exceptions import ClientError
 from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
 from tests.release.helm.rendered_pod import Pod
 from tests.support.notifications import webhook
+from tests.support.releases.archives import LAST_RELEASE
+from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
 from tests.support.waiting import wait_for
 
@@ -37,9 +39,9 @@ def start(tmp_path, network):
     """Starts the pod with a number. ``hosts`` has the last part of the address of each pod."""
     pods = []
 
-    def start_pod(objects, number, hosts=(1,)):
+    def start_pod(objects, number, hosts=(1,), code=None):
         addresses = [f"{network}.{host}" for host in hosts]
-        pods.append(Pod(objects, tmp_path / f"pod-{number}", addresses[number], addresses, number))
+        pods.append(Pod(objects, tmp_path / f"pod-{number}", addresses[number], addresses, number, code))
         return pods[-1]
 
     yield start_pod
@@ -200,6 +202,7 @@ def test_single_server_becomes_a_cluster_and_keeps_objects_when_pods_are_replace
         pod.s3(*APP).put_object(Bucket="lake", Key=f"after-{number}", Body=b"")
         assert pod.s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
     wait_for(lambda: bucket_names(pods[0]) == ["added", "lake", "reports", "uploads"], "the new bucket")
+    assert all(pod.is_encrypted() for pod in pods)
 
 
 def test_pods_after_the_first_three_found_no_store(start):
@@ -231,6 +234,7 @@ def test_new_cluster_forms_and_returns_after_all_pods_got_new_addresses(start):
     for pod in pods:
         pod.wait_until_ready()
     pods[0].s3(*APP).copy_object(Bucket="lake", Key="copy", CopySource="lake/small")
+    assert all(pod.is_encrypted() for pod in pods)
 
 
 def test_cluster_secret_is_changed_while_the_statefulset_has_no_pods(start, monkeypatch):
@@ -251,6 +255,55 @@ def test_cluster_secret_is_changed_while_the_statefulset_has_no_pods(start, monk
     for pod in pods:
         assert_users_have_their_rights(pod)
         assert pod.s3(*APP).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
+        assert pod.is_encrypted()
+
+
+def test_upgraded_release_replaces_a_pod_and_is_encrypted_in_one_step(start, tmp_path, monkeypatch):
+    def with_settings(**cluster):
+        return render({**MINIMAL, "replicas": 3, "config": {"server": {"workers": 1}, "cluster": cluster}})
+
+    root = (SECRETS["store-keys"]["rootUser"], SECRETS["store-keys"]["rootPassword"])
+    objects = with_settings()
+    hosts = [1, 2, 3]
+    code = environment_of(LAST_RELEASE, tmp_path / "code")
+    pods = [start(objects, number, hosts, code) for number in range(3)]
+    for pod in pods:
+        pod.wait_until_ready()
+    pods[0].s3(*root).create_bucket(Bucket="lake")
+    pods[0].s3(*root).put_object(Bucket="lake", Key="large", Body=LARGE)
+
+    for number in (2, 1, 0):
+        assert pods[number].stop() == 0
+        hosts[number] += 10
+        pods[number] = start(objects, number, hosts)
+        pods[number].wait_until_ready()
+    finish = pods[0].execute("bleepstore", "cluster", "finish-upgrade")
+    assert finish.returncode == 0, finish.stderr
+    wait_for(
+        lambda: "is not encrypted" in pods[0].execute("bleepstore", "cluster", "status").stdout, "problem"
+    )
+
+    pods[2].stop()
+    shutil.rmtree(pods[2].folder / "data")
+    empty = start(objects, 2, hosts)
+    wait_for(lambda: "cluster.encrypt: false" in (empty.folder / "log").read_text(), "the setting's name")
+    assert not empty.passes("startupProbe")
+    empty.stop()
+    pods[2] = start(with_settings(encrypt=False), 2, hosts)
+    pods[2].wait_until_ready()
+    assert not any(pod.is_encrypted() for pod in pods)
+
+    stop_all(pods)
+    monkeypatch.setitem(SECRETS["store-keys"], "clusterSecret", "the-new-secret")
+    objects = with_settings(encrypt=True)
+    pods = [start(objects, number, (4, 5, 6)) for number in range(3)]
+    for pod in pods:
+        pod.wait_until_ready()
+        assert pod.is_encrypted()
+        assert pod.s3(*root).get_object(Bucket="lake", Key="large")["Body"].read() == LARGE
+    wait_for(lambda: pods[0].execute("bleepstore", "cluster", "status").returncode == 0, "healthy cluster")
+    stop_all(pods)
+    assert not any(pod.files_outside_of_volumes() for pod in pods)
 
 
 @pytest.fixture
