@@ -12,7 +12,7 @@ BENCH_COMPARISONS := throughput sdk listing startup
 BENCH_PROGRAMS := $(BENCH_COMPARISONS) idle_memory scale restores backups encryption gateway gateway_memory folders \
 	cluster tests
 # These run only if ONLY names them. The manual has no generated tables of them.
-BENCH_UNPUBLISHED := latency multipart migration
+BENCH_UNPUBLISHED := latency multipart migration cluster_tls
 BENCH_SELECTED = $(or $(ONLY),$(if $(QUICK)$(PEERS),$(BENCH_COMPARISONS),$(BENCH_PROGRAMS)))
 
 # Only runs with the default options are published.
@@ -30,6 +30,7 @@ BENCH_gateway = --keys 2000
 BENCH_gateway_memory = --size 64 --parts 8
 BENCH_folders = --files 2000 --large 16
 BENCH_cluster = --objects 24
+BENCH_cluster_tls = --objects 24
 BENCH_tests = --tests 20
 BENCH_migration = --keys 2000
 BENCH_multipart = --size 128

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import os
 import random
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 import buckets
@@ -55,6 +55,14 @@ def fill(bench: Bench, server: Server, size: int) -> list[str]:
     return keys
 
 
+def keys_of_round(row: str, round_: int, stored: Mapping[int, Sequence[str]]) -> Sequence[str]:
+    """New keys for PUTs. GETs read the ``stored`` keys of their size."""
+    method, size = ROWS[row]
+    if method == "GET":
+        return stored[size]
+    return [f"written/{size}/{round_}/{number}" for number in range(MAX_PUTS)]
+
+
 def measure_round(bench: Bench, server: Server, row: str, keys: Sequence[str]) -> None:
     """Record the CPU time per request of all nodes, and of the busiest one."""
     method, size = ROWS[row]
@@ -82,13 +90,9 @@ def measure_server(bench: Bench, server: Server) -> None:
         raise SystemExit(f"{server.name}: its CPU time is unknown, because it is not on this machine")
     buckets.make(server, BUCKET)
     stored = {size: fill(bench, server, size) for size in SIZES.values()}
-    for row, (method, size) in ROWS.items():
+    for row in ROWS:
         for round_ in bench.rounds():
-            if method == "PUT":
-                keys = [f"written/{size}/{round_}/{number}" for number in range(MAX_PUTS)]
-            else:
-                keys = stored[size]
-            measure_round(bench, server, row, keys)
+            measure_round(bench, server, row, keys_of_round(row, round_, stored))
     server.stop()
     remove(server.directory)
 

@@ -20,7 +20,7 @@ from figures import TITLES, Results, markdown, table, table_with_variation
 ROOT = Path(__file__).resolve().parents[2]
 PUBLISHED = ROOT / "docs/benchmarks"
 PAGES = (ROOT / "README.md", PUBLISHED / "README.md", PUBLISHED / "features.md")
-UNPUBLISHED = {"latency", "migration", "multipart"}
+UNPUBLISHED = {"cluster_tls", "latency", "migration", "multipart"}
 """The manual has no tables of these programs."""
 PLACE = re.compile(r"(<!-- table: (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
 SUMMARY = {

@@ -32,6 +32,7 @@ SHORT = {
     "migration": ["--keys", "120"],
     "folders": ["--files", "2000", "--large", "2"],
     "cluster": ["--servers", "cluster:3", "--objects", "6", "--seconds", "0.3"],
+    "cluster_tls": ["--objects", "6", "--seconds", "0.2", "--clients", "2"],
     "tests": ["--tests", "2"],
 }
 ENVIRONMENT = {
