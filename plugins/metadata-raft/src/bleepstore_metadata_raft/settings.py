@@ -100,10 +100,10 @@ class ClusterSettings:
     )
     cut_off: Literal["refuse", "answer"] = setting(
         "refuse",
-        "How a node behaves after 15 seconds without contact with the others. It always returns the objects "
-        "that it has. 'refuse': return 503 if something appears to be missing, and report not ready. "
-        "'answer': serve all reads from the local copy and stay ready, once the node has caught up after "
-        "its start.",
+        "How a node behaves after 15 seconds without contact with the others. 'refuse': report not ready, "
+        "return 503 to all clients except root, and to root if something appears to be missing. 'answer': "
+        "serve all reads from the local copy, even with revoked keys, and stay ready once the node has "
+        "caught up after its start.",
     )
     log_bytes: int = setting(
         1024 * 1024 * 1024,
