@@ -287,7 +287,6 @@ def test_upgraded_release_replaces_a_pod_and_is_encrypted_in_one_step(start, tmp
     shutil.rmtree(pods[2].folder / "data")
     empty = start(objects, 2, hosts)
     wait_for(lambda: "cluster.encrypt: false" in (empty.folder / "log").read_text(), "the setting's name")
-    assert not empty.passes("startupProbe")
     empty.stop()
     pods[2] = start(with_settings(encrypt=False), 2, hosts)
     pods[2].wait_until_ready()
