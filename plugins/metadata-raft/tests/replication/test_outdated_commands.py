@@ -12,6 +12,7 @@ from bleepstore_metadata_raft.log.log_contract import LogUnavailable
 from bleepstore_metadata_raft.log.log_entry import Entry
 from bleepstore_metadata_raft.membership import in_service
 from bleepstore_metadata_raft.membership.roster import BASIS_LEVEL, Roster
+from bleepstore_metadata_raft.replication import writer
 
 from tests.support.cluster.memory_nodes import nodes
 from tests.support.waiting import async_wait_for
@@ -176,3 +177,29 @@ def test_basis_is_outdated_by_three_heartbeats_of_another_node_or_by_leaving_ser
     copy.load(roster.dump())
     assert [copy.is_outdated("a", applied) for applied in (4, 5)] == [True, False]
     assert copy.is_outdated("removed", 6)
+
+
+async def test_steady_writes_succeed_while_the_log_is_slow(
+    nodes: Any, memory_log: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """If a command always became outdated behind the entry under way, younger ones would starve it."""
+    monkeypatch.setattr(in_service, "LEASE", 3000)
+    monkeypatch.setattr(in_service, "LOST", 3000)
+    monkeypatch.setattr(writer, "MAX_WAIT", 0.5)
+    one = await nodes("one")
+    bucket = await one.make_bucket()
+
+    async def propose_slowly(name: str, entry: bytes) -> None:
+        asyncio.get_running_loop().call_later(0.7, memory_log.append, entry)
+
+    async def put(number: int) -> None:
+        await asyncio.sleep(number * 0.25)
+        async with asyncio.timeout(4):
+            await one.put(bucket, f"k-{number}")
+
+    monkeypatch.setattr(memory_log, "propose", propose_slowly)
+    await asyncio.gather(*map(put, range(20)))
+    assert (
+        len((await one.engine.list_objects(bucket.id, prefix="", delimiter="", after="", limit=99)).entries)
+        == 20
+    )

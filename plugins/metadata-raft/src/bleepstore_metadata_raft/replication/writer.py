@@ -74,6 +74,8 @@ MAX_ENTRY_COMMANDS = 128
 """Maximum number of commands in an entry."""
 MAX_ENTRY_BYTES = 512 * 1024
 """Maximum size of an entry, unless it has only one command."""
+MAX_WAIT = 2.0
+"""Seconds after which a command that still waits for an entry is outdated."""
 RETRY_DELAY = 0.1
 """Seconds between two proposals of the same entry."""
 EMPTY_DELAY = 2.0
@@ -171,6 +173,7 @@ class LogWriter(CommandQueue):
 
         self._last_beat = 0
         """Index of this node's last heartbeat, before the entries that were applied last."""
+        self._awake_at = self._paused_until = 0.0
         self.absent_at = 0.0
         """When this node last found that the log had gone on without it, by ``time.monotonic``."""
 
@@ -344,10 +347,10 @@ class LogWriter(CommandQueue):
         """Whether to propose an entry now.
 
         That is the case if no entry is under way and the clients that were answered have written again, or if
-        NEXT_ENTRY_COMMANDS commands wait.
+        NEXT_ENTRY_COMMANDS commands wait, or if the log is so slow that a command would become outdated.
         """
         waiting = len(self._pending)
-        if waiting >= NEXT_ENTRY_COMMANDS:
+        if waiting >= NEXT_ENTRY_COMMANDS or time.monotonic() - self._pending[0].submitted > MAX_WAIT / 2:
             return True
         return not self._under_way and waiting >= self._expected_commands
 
@@ -369,7 +372,15 @@ class LogWriter(CommandQueue):
 
     def outdated_before(self) -> float:
         """Commands that were submitted before this time are not sent to the log: see ``renewal``."""
-        return max(time.monotonic() - OVERTAKEN, self.absent_at)
+        self._notice_pause()
+        return max(time.monotonic() - MAX_WAIT, self._paused_until, self.absent_at)
+
+    def _notice_pause(self) -> None:
+        """Record whether this process has been paused since the last call. Each tick calls it."""
+        now = time.monotonic()
+        if now - self._awake_at > OVERTAKEN:
+            self._paused_until = now
+        self._awake_at = now
 
     def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any], *, supersedes: str = "") -> None:
         """Create the next entry, and propose it in the background.
@@ -405,10 +416,11 @@ class LogWriter(CommandQueue):
         """Propose an entry until the log contains it. The task is cancelled if that is no longer useful."""
         entry = proposal.entry
         proposal.data = entry.encode(self.replica.level)
+        created = time.monotonic()
         while True:
             # A log that has lost entries must not get new ones in their place: see ``log_check``.
             await self.check.confirmed()
-            if entry.commands and proposal.jobs[0].submitted < self.outdated_before():
+            if entry.commands and created < max(time.monotonic() - OVERTAKEN, self.absent_at):
                 break
             proposal.proposed_at = clock()
             try:
@@ -630,7 +642,10 @@ class LogWriter(CommandQueue):
 
     async def _tick_regularly(self) -> None:
         while True:
+            self._notice_pause()
             self._tick()
+            if self._pending and not self._called:
+                self._next()
             await asyncio.sleep(TICK)
 
 
