@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -169,6 +170,23 @@ def test_founders_refuse_single_writer(site: Site) -> None:
         assert "so no new cluster starts with it" in refusal(node)
         assert not (node.data / "metadata.db").exists()
     assert site.names() == []
+
+
+def test_founders_refuse_single_writer_after_their_service_has_failed_its_test(tmp_path: Path) -> None:
+    """By then they are members, but have never served."""
+    with aws.UPSTREAMS["moto"](tmp_path / "cloud") as endpoint, ExitStack() as ending:
+        site = Site(tmp_path, endpoint)
+        for node in site.nodes:
+            ending.callback(node.kill)
+            site.launch(node, conditions="upstream")
+        wait_for(lambda: any(node.log_lines("ignores preconditions") for node in site.nodes))
+        for node in site.nodes:
+            node.kill()
+
+        for node in site.nodes:
+            site.launch(node, conditions="single_writer")
+        wait_for(lambda: any(node.log_lines("so no new cluster starts with it") for node in site.nodes))
+        assert site.names() == []
 
 
 @pytest.mark.full

@@ -63,7 +63,8 @@ def is_unused(database: Path, objects: Path | None, buckets: Collection[str]) ->
             if connection.execute("PRAGMA application_id").fetchone() != (APPLICATION_ID,):
                 return False
             for table in tables.intersection(_CONTENTS):
-                rule = "WHERE name != 'clock'" if table == "iam" else ""  # an idle server records its clock
+                # An idle server records its clock, and a new cluster its storage.
+                rule = "WHERE name NOT IN ('clock', 'storage-founding')" if table == "iam" else ""
                 if connection.execute(f"SELECT 1 FROM {table} {rule} LIMIT 1").fetchone():
                     return False
             if any(name not in buckets for (name,) in connection.execute("SELECT name FROM buckets")):

@@ -120,7 +120,7 @@ class AwsBackend(AwsBucket):
         honoured = probe(self.upstream)
         missing = ", ".join(honoured.missing())
         if missing and self._section.conditions == "upstream":
-            remedy = "If only one process writes there, set storage.aws.conditions: single_writer"
+            remedy = "If one server, not a cluster, writes there, set storage.aws.conditions: single_writer"
             if self.as_bucket is not None:
                 remedy = "Serve it with --read-only"
             raise BackendFailed(

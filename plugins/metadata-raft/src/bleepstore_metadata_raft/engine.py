@@ -275,6 +275,11 @@ class RaftEngine(SqliteEngine):
         return is_recent(self._horizon.current_at)
 
     @property
+    def level(self) -> int:
+        """The feature level of the cluster."""
+        return self._reader.feature_level()
+
+    @property
     def log_writer(self) -> LogWriter | None:
         """The writer, in the process with the writer role."""
         return self._writer if isinstance(self._writer, LogWriter) else None

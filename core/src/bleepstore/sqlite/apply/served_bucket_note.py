@@ -9,8 +9,11 @@ from bleepstore.metadata._served_bucket import RecordServedBucket
 from bleepstore.sqlite.apply.transaction import Transaction
 from bleepstore.sqlite.apply.usage_counters import SERVED_BUCKET_NOTE, SERVED_BUCKET_QUERY
 
-# An idle server records its clock among the documents of IAM.
-_IS_USED = "SELECT 1 FROM buckets UNION ALL SELECT 1 FROM iam WHERE name != 'clock' LIMIT 1"
+# An idle server records its clock among the documents of IAM, and a new cluster its storage.
+_IS_USED = (
+    "SELECT 1 FROM buckets UNION ALL "
+    "SELECT 1 FROM iam WHERE name NOT IN ('clock', 'storage-founding') LIMIT 1"
+)
 
 
 def record_served_bucket(transaction: Transaction, command: RecordServedBucket) -> None:

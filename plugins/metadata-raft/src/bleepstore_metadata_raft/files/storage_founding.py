@@ -21,7 +21,7 @@ import secrets
 import time
 from dataclasses import asdict, dataclass, replace
 
-from bleepstore.metadata import MetadataBusy, Refused
+from bleepstore.metadata import MetadataBusy, MetadataOutage, Refused
 from bleepstore.metadata.commands import PutIamDocuments
 from bleepstore.settings import ConfigError
 from bleepstore.storage import StorageBackend, StoreMismatch
@@ -29,6 +29,7 @@ from bleepstore.storage import StorageBackend, StoreMismatch
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.storage_place import Place, ask_place
 from bleepstore_metadata_raft.network.start_wait import StartWait
+from bleepstore_metadata_raft.replication.writer import FOUNDING_LEVEL
 
 DOCUMENT = "storage-founding"
 OTHER_PLACE_DELAY = 10.0
@@ -84,12 +85,15 @@ class StorageStart:
                     break
             if founding is not None and founding.is_complete:
                 break
+            if self._engine.founding_refusal and self._engine.level >= FOUNDING_LEVEL:
+                # The setting was changed after the first start had failed. An older cluster may keep it.
+                raise ConfigError(self._engine.founding_refusal)
             self._engine.fresh = True  # the founding is not a change by a client
             try:
                 await self._advance(founding, seq)
             except Refused:
                 continue  # another node or worker has changed the founding
-            except MetadataBusy as error:
+            except (MetadataBusy, MetadataOutage) as error:
                 await self._wait.pause(f"it cannot record the storage of the new cluster: {error}")
 
         if self._place.is_shared:

@@ -143,7 +143,7 @@ def _split_uri(dsn: str) -> tuple[dict[str, str], list[tuple[str, str]]]:
     parameters = {name: unquote(value) for name, value in parts.items() if value}
     if "database" in query:  # asyncpg's name
         query.setdefault("dbname", query.pop("database"))
-    addresses = [_split_host(unquote(host)) for host in hosts.split(",")] if hosts else []
+    addresses = [_split_quoted_host(host) for host in hosts.split(",")] if hosts else []
     return {**parameters, **query}, addresses
 
 
@@ -151,6 +151,12 @@ def _split_host(address: str) -> tuple[str, str]:
     match = _HOST_AND_PORT.fullmatch(address)
     assert match is not None  # both parts may be empty
     return match[1], match[2] or ""
+
+
+def _split_quoted_host(address: str) -> tuple[str, str]:
+    """An escaped colon belongs to the host, as in the folder of a socket."""
+    host, port = _split_host(address.replace("%5B", "[").replace("%5D", "]"))
+    return unquote(host), unquote(port)
 
 
 def _split_host_parameter(address: str) -> tuple[str, str]:

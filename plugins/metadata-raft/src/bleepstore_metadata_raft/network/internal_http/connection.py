@@ -191,7 +191,8 @@ class Connection(asyncio.BufferedProtocol, Generic[Parser]):
         try:
             self.parser.feed_data(data)
         except (httptools.HttpParserError, httptools.HttpParserUpgrade):
-            self._fail("it sent invalid HTTP")
+            is_tls = data[:1] == b"\x16"  # the type of a handshake: RFC 8446, section 5.1
+            self._fail("it uses TLS, and this node does not" if is_tls else "it sent invalid HTTP")
         if self._overhead >= MAX_HEAD:
             self._fail(f"it sent more than {MAX_HEAD} bytes of headers")
 
