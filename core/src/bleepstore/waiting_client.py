@@ -14,24 +14,38 @@ from typing import Any, Protocol
 
 class _Request(Protocol):
     disconnected: bool
+    half_closed: bool
 
     @property
     def may_be_gone(self) -> bool: ...
 
     async def check_client(self) -> None: ...
 
-    async def send_first_byte(self) -> None: ...
+    async def send_first_byte(self) -> bool: ...
 
 
 class WaitingClient:
     """The client of a request that can write."""
 
-    __slots__ = ("_checked_at", "_checking", "_continuation", "_request", "_seen_at", "has_ended")
+    __slots__ = (
+        "_checked_at",
+        "_checking",
+        "_continuation",
+        "_is_lost",
+        "_is_reading",
+        "_request",
+        "_seen_at",
+        "has_ended",
+    )
 
     def __init__(self, request: _Request) -> None:
         self._request = request
         self._seen_at = monotonic()
         """When the request began, or the client last accepted a byte."""
+        self._is_reading = False
+        """Whether it has accepted bytes since it stopped sending."""
+        self._is_lost = False
+        """Whether it may have left, and cannot be asked."""
         self._checked_at = 0.0
         self._checking: asyncio.Lock | None = None
         self._continuation: asyncio.Future[Any] | None = None
@@ -46,7 +60,7 @@ class WaitingClient:
         return not self.has_ended or (self._continuation is not None and not self._continuation.done())
 
     async def has_left(self, absent_at: float) -> bool:
-        """Whether the client has given up the request.
+        """Whether the client has given up the request. In doubt, it has.
 
         ``absent_at``: until this time, by ``time.monotonic``, the machine may have received no packets. A
         paused virtual machine misses the end of a connection, and its clock may not show the pause.
@@ -55,7 +69,7 @@ class WaitingClient:
             return False  # the caller is a background task that the request has started
         if self._seen_at < absent_at or self._request.may_be_gone:
             await self._check(absent_at)
-        return self._request.disconnected
+        return self._request.disconnected or self._is_lost
 
     async def _check(self, absent_at: float) -> None:
         asked_at = monotonic()
@@ -64,11 +78,23 @@ class WaitingClient:
             if self._checked_at > asked_at:
                 return  # a request can have a thousand commands, which share one check
             self._checked_at = monotonic()
-            if self._seen_at < absent_at:
-                self._seen_at = self._checked_at
-                await self._request.send_first_byte()
+            request = self._request
             with contextlib.suppress(OSError):  # then ``disconnected`` is set
-                await self._request.check_client()
+                await request.check_client()
+            if self._seen_at < absent_at or (request.half_closed and not self._is_reading):
+                self._is_lost |= not await self._ask()
+                self._seen_at = self._checked_at
+
+    async def _ask(self) -> bool:
+        """Provoke a reset if the client has left. Returns ``False`` if that is not possible."""
+        request = self._request
+        if not await request.send_first_byte():
+            return False
+        # Nothing reads a connection whose client has stopped sending, so only a second write finds the reset.
+        if request.half_closed:
+            self._is_reading = await request.send_first_byte()
+            return self._is_reading
+        return True
 
 
 CLIENT: ContextVar[WaitingClient | None] = ContextVar("bleepstore_client", default=None)

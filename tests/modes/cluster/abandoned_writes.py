@@ -17,7 +17,7 @@ from tests.support.waiting import wait_for
 from tests.support.wire.s3_client import Answer, Lost, S3Client
 
 BUCKET = "/abandoned"
-CLIENTS = 12
+CLIENTS = 16
 PATIENCE = 1.0
 """Seconds after which a client gives up."""
 AFTERMATH = 3.0
@@ -26,6 +26,14 @@ CLOUD_TIMEOUT = 120.0
 """Seconds for the newer write. In front of a cloud, the paused node holds the key for over a minute."""
 STRONG = {"x-bleepstore-consistency": "strong"}
 NEWER = b"newer"
+SOURCE = f"{BUCKET}/source"
+LARGE = b"older" * 20_000
+REQUESTS = (
+    ("PUT", b"older", {}),
+    ("PUT", LARGE, {}),
+    ("DELETE", b"", {}),
+    ("PUT", b"", {"x-amz-copy-source": SOURCE}),
+)
 
 
 @contextmanager
@@ -48,6 +56,7 @@ def abandoning(node: Node, other: Node, processes: Sequence[int]) -> Iterator[li
     is_paused = threading.Event()
     writing: set[str] = set()
     _succeed(other, "PUT", BUCKET)
+    _succeed(other, "PUT", SOURCE, LARGE)
     node.wait_until_ready()
     with ThreadPoolExecutor(CLIENTS) as pool:
         try:
@@ -66,19 +75,21 @@ def abandoning(node: Node, other: Node, processes: Sequence[int]) -> Iterator[li
     _succeed(node, "PUT", f"{BUCKET}/last")
     time.sleep(AFTERMATH)
     replaced += [key for key in keys if _succeed(other, "GET", key, missing=True).body != NEWER]
-    for key in (*keys, f"{BUCKET}/last"):
+    for key in (*keys, SOURCE, f"{BUCKET}/last"):
         _succeed(other, "DELETE", key)
 
 
 def _write_until_pause(node: Node, key: str, is_paused: threading.Event, writing: set[str]) -> None:
-    """Write small objects or files, or delete. Each client always sends the same kind of request."""
+    """Send one kind of request, with one version of HTTP. Both depend on the key."""
     number = int(key.rpartition("/")[2])
-    method, body = (("PUT", b"older"), ("PUT", b"older" * 20_000), ("DELETE", b""))[number % 3]
+    method, body, headers = REQUESTS[number % len(REQUESTS)]
     node.enter()
     with S3Client(node.port, timeout=PATIENCE) as s3:
+        if number >= CLIENTS // 2:
+            s3.use_http_1_0()
         while not is_paused.is_set():
             with suppress(Lost, TimeoutError):
-                s3.ask(method, key, body)
+                s3.ask(method, key, body, headers)
             writing.add(key)
 
 

@@ -2,21 +2,30 @@
 
 from __future__ import annotations
 
+import socket
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from http.client import HTTPResponse
 from signal import SIGCONT, SIGSTOP
 
 import pytest
 
 from tests.modes.cluster.abandoned_writes import abandoning
+from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_nodes import Node, running
 from tests.support.cluster.postgres_process import PostgresProcess
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 from tests.support.wire.s3_client import S3Client
+from tests.support.wire.sigv4_by_hand import Signer
 
 pytestmark = pytest.mark.system
+EARLY_STATUS = """
+from bleepstore.s3 import slow_reply
+slow_reply.STATUS_TIMEOUT = 2.0
+"""
+"""After a short pause, a copy then begins its reply before its result is known, as after a long one."""
 
 
 @pytest.fixture(scope="module", params=["nats", "postgres"])
@@ -29,7 +38,7 @@ def nodes(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
             ending.callback(postgres.kill)
             postgres.start()
             settings = {"cluster": {"log": "postgres", "dsn": postgres.dsn}}
-        yield ending.enter_context(running(folder, None, **settings))
+        yield ending.enter_context(running(folder, None, prelude=EARLY_STATUS, **settings))
 
 
 def test_abandoned_writes_replace_no_acknowledged_one(nodes: list[Node]) -> None:
@@ -71,3 +80,23 @@ def test_upload_that_spans_a_pause_succeeds_while_its_client_waits(nodes: list[N
         assert upload.result().status == 200
         assert fast.ask("GET", "/slow/key").body == b"firstsecond"
         assert slow.ask("GET", "/slow/probe").status == 200  # the connection is intact
+
+
+@pytest.mark.parametrize("version", ["1.0", "1.1"])
+def test_client_that_only_stops_sending_gets_its_reply(nodes: list[Node], version: str) -> None:
+    node = nodes[0]
+    with S3Client(node.port) as s3:
+        wait_for(lambda: s3.ask("PUT", "/half").status == 200, "bucket")
+    signed = Signer(FIRST.access_key, FIRST.secret_key).sign("PUT", "/half/key", {"Host": "127.0.0.1"})
+    lines = [
+        f"PUT /half/key HTTP/{version}",
+        *map(": ".join, signed.headers.items()),
+        "Content-Length: 100000",
+    ]
+
+    with socket.create_connection(("127.0.0.1", node.port), PATIENCE) as connection:
+        connection.sendall("\r\n".join([*lines, "", "x" * 100_000]).encode())
+        connection.shutdown(socket.SHUT_WR)
+        with closing(HTTPResponse(connection)) as reply:
+            reply.begin()
+            assert reply.status == 200

@@ -63,6 +63,10 @@ class S3Client:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def use_http_1_0(self) -> None:
+        """Send requests as nginx does by default. Such a client must get no interim replies."""
+        self._connection._http_vsn, self._connection._http_vsn_str = 10, "HTTP/1.0"
+
     def connect(self) -> None:
         """Connect where there is no connection. Raises NotSent."""
         if self._connection.sock is None:

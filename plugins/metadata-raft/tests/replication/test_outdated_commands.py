@@ -28,13 +28,14 @@ class Request:
 
     disconnected: bool = False
     has_left_silently: bool = False
-    may_be_gone = False
+    may_be_gone = half_closed = False
 
     async def check_client(self) -> None:
         pass
 
-    async def send_first_byte(self) -> None:
+    async def send_first_byte(self) -> bool:
         self.disconnected |= self.has_left_silently
+        return True
 
 
 class Link:

@@ -305,16 +305,19 @@ class RequestCycle:
                 self._connection.transport.write(piece)
                 await asyncio.sleep(PROBE_DELAY)
 
-    async def send_first_byte(self) -> None:
+    async def send_first_byte(self) -> bool:
         """Send one more byte of the reply, and wait for the reset with which a closed connection answers.
 
+        Returns ``False`` if that is no longer possible, as after the reply has begun.
         An interim reply would do the same, but some proxies take an unexpected one for the final reply.
         """
         byte = REPLY_START[self._sent_early : self._sent_early + 1]
-        if byte and not self.response_started and not self._connection.transport.is_closing():
-            self._connection.transport.write(byte)
-            self._sent_early += 1
-            await asyncio.sleep(2 * PROBE_DELAY)
+        if not byte or self.response_started or self._connection.transport.is_closing():
+            return False
+        self._connection.transport.write(byte)
+        self._sent_early += 1
+        await asyncio.sleep(2 * PROBE_DELAY)
+        return True
 
     def _unsent(self, head: bytes) -> bytes:
         """The head of a reply, without the bytes that :meth:`send_first_byte` has sent."""
