@@ -68,12 +68,12 @@ class RaftSpec(MetadataSpec):
 
     def check(self, settings: Settings) -> Iterable[str]:
         from bleepstore_metadata_raft.network.internal_http.tls import check_tls
-        from bleepstore_metadata_raft.settings_check import check_cluster, peer_warnings
+        from bleepstore_metadata_raft.settings_check import check_cluster, cluster_warnings
 
         check_cluster(settings)
         cluster: ClusterSettings = settings.sections["cluster"]
         check_tls(cluster)
-        return peer_warnings(cluster)
+        return cluster_warnings(cluster)
 
     def complete_shared_file(self, settings: Settings) -> tuple[Settings, list[str]]:
         from bleepstore_metadata_raft.settings_check import complete_shared_file

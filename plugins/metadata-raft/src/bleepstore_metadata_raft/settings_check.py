@@ -16,6 +16,7 @@ LOOPBACK = ("127.0.0.1", "localhost", "[::1]")
 MAX_PORT = 65535
 STAND_IN = "127.0.0.1:1"
 """An address that passes all checks: it needs no secret and no peers, and no server uses its ports."""
+UNUSED_DSN = "cluster.dsn: is ignored, because cluster.log is nats; for a new cluster, set it to postgres"
 _ADDRESS = re.compile(r"(?:\[[^\s\[\]/@]+\]|[^\s\[\]/@,]*):[0-9]{1,9}")
 
 
@@ -63,12 +64,12 @@ def complete_shared_file(settings: Settings) -> tuple[Settings, list[str]]:
     return replace(settings, sections={**settings.sections, "cluster": cluster}), [note]
 
 
-def peer_warnings(cluster: ClusterSettings) -> list[str]:
-    """A warning for each peer with a wildcard address.
-
-    Only a new node refuses these entries, because a member must start with the configuration that it has.
-    """
-    return [WILDCARD_PEER.format(peer=peer) for peer in cluster.peers if split_address(peer)[0] in ANY]
+def cluster_warnings(cluster: ClusterSettings) -> list[str]:
+    """The mistakes that are not errors, because a member must start with the configuration that it has."""
+    warnings = [WILDCARD_PEER.format(peer=peer) for peer in cluster.peers if split_address(peer)[0] in ANY]
+    if cluster.dsn and cluster.log != "postgres":
+        warnings.append(UNUSED_DSN)
+    return warnings
 
 
 def _check_bind_addr(cluster: ClusterSettings) -> None:
@@ -103,9 +104,7 @@ def _check_port(cluster: ClusterSettings, setting: str, address: str) -> None:
 
 def _check_postgres(cluster: ClusterSettings) -> None:
     if not cluster.dsn.reveal().lower().startswith(("postgresql://", "postgres://")):
-        raise ConfigError(
-            "cluster.dsn: must be set to the database, as postgresql://user:password@host/database"
-        )
+        raise ConfigError("cluster.dsn: must be a URI of the form postgresql://user:password@host/database")
     if find_spec("asyncpg") is None:
         from bleepstore_metadata_raft.startup.log_kinds import missing_driver_message
 

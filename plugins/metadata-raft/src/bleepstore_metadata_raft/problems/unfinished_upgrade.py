@@ -18,8 +18,8 @@ UNFINISHED = Problem(
     severity="warning",
     text="The cluster still has the feature level of an older release. If a node stalls, a write that its "
     "client has given up can later replace a newer, acknowledged one.",
-    remedy="When all nodes run this release, run `bleepstore cluster finish-upgrade`. Afterwards you cannot "
-    "downgrade the cluster.",
+    remedy="When all nodes run this release, run `bleepstore cluster finish-upgrade` on one of them. "
+    "Afterwards you cannot downgrade the cluster.",
 )
 
 

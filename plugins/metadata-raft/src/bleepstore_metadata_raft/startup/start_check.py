@@ -22,7 +22,7 @@ OTHER_SECRET = (
 )
 OTHER_MODE = (
     "cluster.encrypt: differs from that of the nodes at {addresses}; to encrypt a cluster, stop all nodes, "
-    "and start them with cluster.encrypt: true and a new cluster.secret"
+    "and start them with cluster.encrypt: true and a new secret"
 )
 COPIED = (
     "another server is running at {address} with a copy of this node's disk; only one of them can be the "
