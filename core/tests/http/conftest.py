@@ -8,6 +8,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import replace
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -24,10 +25,11 @@ Answer = Callable[[Exchange], Awaitable[Reply]]
 
 def services_of(settings: Settings) -> Services:
     nothing: Any = None
+    metadata: Any = SimpleNamespace(replicated=False)
     return Services(
         settings=settings,
         accounts=nothing,
-        metadata=nothing,
+        metadata=metadata,
         storage=nothing,
         objects=nothing,
         authenticators=(),

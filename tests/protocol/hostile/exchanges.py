@@ -68,7 +68,7 @@ def exchange(
         shared={},
         accounts=ACCOUNTS,
         settings=Settings(),
-        metadata=SimpleNamespace(iam_seq=None),
+        metadata=SimpleNamespace(iam_seq=None, replicated=False),
         storage=None,
         users=None,
         dialect=None,

@@ -134,7 +134,8 @@ def _split_uri(dsn: str) -> tuple[dict[str, str], list[tuple[str, str]]]:
         raise refusal(f"is not a URI with parameters of the form ?name=value&name=value; {ESCAPE}") from None
     login, _, hosts = uri.netloc.rpartition("@")
     # An unescaped "/" or "?" in the password moves the host to the path or the query.
-    has_host_in_path = re.search("@.*[/:]", uri.path) or ("@" in uri.path and not login and ":" in hosts)
+    _, _, after_at = uri.path.partition("@")
+    has_host_in_path = re.search("[/:]", after_at) or ("@" in uri.path and not login and ":" in hosts)
     if "@" in login or "#" in dsn or has_host_in_path or any("@" in name for name in query):
         raise refusal(f"has an @, /, ? or # in the wrong place; {ESCAPE}")
 
