@@ -49,6 +49,7 @@ class Bucket:
     id = 1
     owner = "o"
     iam_seq = 1
+    may_miss_revocations = False
 
     def __init__(self, body: bytes) -> None:
         self.length = len(body)
