@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.support.accounts import FIRST
-from tests.support.cluster.cluster_commands import wait_until_green
+from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import running
 from tests.support.minio_admin import admin_error, minio_admin
 from tests.support.query_calls import KeyPair, connect, outcome
@@ -46,7 +46,7 @@ def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_pat
         old.stop()
         old.known_level = None
         old.start()
-        wait_until_green(new)
+        wait_until_upgraded(new)
         root.user_add("ann", ANN.secret_key)
         wait_for(lambda: all(signs(node, ANN) for node in nodes), "the user on all nodes")
         minio_admin(other.url).attach_policy(["readwrite"], user="ann")

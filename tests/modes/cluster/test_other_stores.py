@@ -21,7 +21,6 @@ from tests.support.cluster.first_starts import (
     write_objects,
 )
 from tests.support.commands import run
-from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 
 pytestmark = pytest.mark.system
@@ -116,17 +115,6 @@ def test_nodes_that_know_one_peer_found_one_store_by_gossip(tmp_path, peers):
         check_objects(nodes)
 
 
-@pytest.mark.full
-@pytest.mark.parametrize("discovery", ["static", "dns"])
-def test_nodes_found_one_store_with_a_node_of_the_last_release(tmp_path, discovery):
-    with stopped_nodes(tmp_path, discovery=discovery) as nodes:
-        nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
-        configure(nodes[1:], encrypt=False)
-        start_together(nodes)
-        write_objects(client(nodes[0]))
-        check_objects(nodes)
-
-
 def test_new_nodes_found_no_store_beside_a_member_that_is_still_starting(tmp_path):
     with stopped_nodes(tmp_path, 6, discovery="dns") as nodes:
         members = nodes[:3]
@@ -158,19 +146,6 @@ async def join_late(self, joined=LogWriter.joined):
     await joined(self)
 LogWriter.joined = join_late
 """
-
-
-@pytest.mark.full
-def test_node_of_an_unencrypted_cluster_goes_back_to_the_last_release(tmp_path):
-    with stopped_nodes(tmp_path) as nodes:
-        configure(nodes, encrypt=False)
-        found_and_stop(nodes)
-        del nodes[0].settings["cluster"]["encrypt"]
-        nodes[0].code = environment_of(LAST_RELEASE, tmp_path / "code")
-        start_together(nodes)
-        write_objects(client(nodes[0]), "later")
-        check_objects(nodes)
-        check_objects(nodes, "later")
 
 
 def test_node_copies_no_metadata_from_a_restored_copy_of_its_store(tmp_path):

@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 
 from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_commands import cluster as cluster_command
-from tests.support.cluster.cluster_commands import node_id, wait_until_green
+from tests.support.cluster.cluster_commands import node_id, wait_until_upgraded
 from tests.support.cluster.cluster_nodes import running
 from tests.support.kinds_of_keys import (
     ALL,
@@ -164,7 +164,7 @@ def test_newer_keys_are_refused_until_the_last_node_is_upgraded(tmp_path):
         old.stop()
         old.known_level = None
         old.start()
-        wait_until_green(new)
+        wait_until_upgraded(new)
         limited = add_access_key(new.url, FIRST, UserName=user.user, **NEWER_FIELDS)
         wait_until_applied(nodes)
         assert {reads(node.url, pair) for node in nodes for pair in (limited, session)} == {NARROWED}

@@ -16,7 +16,7 @@ from tests.support.changing_buckets import (
     wait_until_copied,
     wait_until_paused,
 )
-from tests.support.cluster.cluster_commands import PATIENCE, node_id, wait_until_green
+from tests.support.cluster.cluster_commands import PATIENCE, node_id, wait_until_green, wait_until_upgraded
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.waiting import wait_for
 
@@ -93,7 +93,7 @@ def test_copies_are_refused_until_the_last_node_is_upgraded(tmp_path):
         old.start()
         begin_when_agreed(nodes[1], "snapshots", "monday")
         wait_until_copied(old, 1)
-        wait_until_green(old)
+        wait_until_upgraded(old)
         assert contents(old, SOURCE, "monday") == objects
         assert [node.tracebacks for node in nodes] == [[]] * 3
 

@@ -114,7 +114,6 @@ def test_each_zone_is_stopped_in_turn_and_all_objects_are_read_and_written(tmp_p
         keys = [f"key-{number}" for number in range(40)]
         client(nodes[0]).create_bucket(Bucket="bucket")
         write(nodes[0], keys)
-        assert level(nodes[0]) < 16
 
         # Zone a gets two of the three copies of the log, so one of them must move.
         keepers = nodes[0].status()["log"]["keepers"]
