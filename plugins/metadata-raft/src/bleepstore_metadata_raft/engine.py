@@ -539,7 +539,7 @@ class RaftEngine(SqliteEngine):
         )
 
         def share_state() -> None:
-            self._horizon.absent_at = writer.absent_at
+            self._horizon.absent_at = writer.absences.absent_at
             self._horizon.lease_end = max(writer.service.lease_end, 0)
             if self._horizon.is_catching_up and writer.service.is_serving(clock()):
                 self._horizon.current_at = writer.service.read_back  # the next poll may be a second away

@@ -55,6 +55,7 @@ from bleepstore_metadata_raft.membership.in_service import Service, log_change
 from bleepstore_metadata_raft.membership.node_identity import ID_TAKEN, IdTaken
 from bleepstore_metadata_raft.membership.node_site import Site
 from bleepstore_metadata_raft.membership.roster import BASIS_LEVEL
+from bleepstore_metadata_raft.replication.absences import Absences
 from bleepstore_metadata_raft.replication.event_clients import EventClients
 from bleepstore_metadata_raft.replication.follower import FetchCopy, Follower
 from bleepstore_metadata_raft.replication.level_agreement import LevelAgreement
@@ -171,11 +172,7 @@ class LogWriter(CommandQueue):
         self._expected_commands = 0
         """Expected number of waiting commands once the clients that were just answered have written again."""
 
-        self._last_beat = 0
-        """Index of this node's last heartbeat, before the entries that were applied last."""
-        self._awake_at = self._paused_until = 0.0
-        self.absent_at = 0.0
-        """When this node last found that the log had gone on without it, by ``time.monotonic``."""
+        self.absences = Absences(replica.name, replica.roster)
 
         self._tasks: list[asyncio.Task[None]] = []
         self.clocks = ClockCheck()
@@ -372,15 +369,7 @@ class LogWriter(CommandQueue):
 
     def outdated_before(self) -> float:
         """Commands that were submitted before this time are not sent to the log: see ``renewal``."""
-        self._notice_pause()
-        return max(time.monotonic() - MAX_WAIT, self._paused_until, self.absent_at)
-
-    def _notice_pause(self) -> None:
-        """Record whether this process has been paused since the last call. Each tick calls it."""
-        now = time.monotonic()
-        if now - self._awake_at > OVERTAKEN:
-            self._paused_until = now
-        self._awake_at = now
+        return max(time.monotonic() - MAX_WAIT, self.absences.last_end())
 
     def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any], *, supersedes: str = "") -> None:
         """Create the next entry, and propose it in the background.
@@ -420,7 +409,7 @@ class LogWriter(CommandQueue):
         while True:
             # A log that has lost entries must not get new ones in their place: see ``log_check``.
             await self.check.confirmed()
-            if entry.commands and created < max(time.monotonic() - OVERTAKEN, self.absent_at):
+            if entry.commands and created < max(time.monotonic() - OVERTAKEN, self.absences.absent_at):
                 break
             proposal.proposed_at = clock()
             try:
@@ -457,7 +446,8 @@ class LogWriter(CommandQueue):
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
         """Handle entries that the follower has applied, and send receipts to the nodes that proposed them."""
-        self._notice_absence()
+        if self.absences.check_log():
+            self._changed()  # tells the other processes, before their commands are answered
         for applied in entries:
             self._process(applied)
             # Clients of another node wait for this one. An entry with a note has no clients.
@@ -465,21 +455,11 @@ class LogWriter(CommandQueue):
                 self._messages.report_to(applied.entry.writer)
         self._tick()
 
-    def _notice_absence(self) -> None:
-        """Record whether the log has gone on without this node. A paused machine's clock may not show it."""
-        roster = self.replica.roster
-        if (member := roster.members.get(self.service.me)) is None:
-            return
-        if roster.is_outdated(self.service.me, self._last_beat):
-            self.absent_at = time.monotonic()
-            self._changed()  # tells the other processes, before their commands are answered
-        self._last_beat = member.beats[0]
-
     def database_replaced(self) -> None:
         """Give up all waiting commands, and continue at the index of the new database."""
         # A copy may contain commands of this node, but it does not contain their results.
-        self.absent_at = time.monotonic()
-        self.give_up(self.absent_at)
+        self.absences.absent_at = time.monotonic()
+        self.give_up(self.absences.absent_at)
         self.service.database_replaced(self.replica.index, clock())
 
     def copy_ended(self) -> None:
@@ -642,7 +622,7 @@ class LogWriter(CommandQueue):
 
     async def _tick_regularly(self) -> None:
         while True:
-            self._notice_pause()
+            self.absences.last_end()  # otherwise an idle time would count as a pause
             self._tick()
             if self._pending and not self._called:
                 self._next()
