@@ -47,11 +47,16 @@ def cut_power(scene: Scene) -> Iterator[str]:
     with ThreadPoolExecutor(len(scene.nodes)) as pool:
         readers = [pool.submit(_read_until_found, node, key) for node in scene.nodes]
         if scene.postgres is not None:
-            wait_for(lambda: all(node.port or node.has_ended for node in scene.nodes), "started nodes")
+            wait_for(lambda: all(map(_has_started, scene.nodes)), "started nodes")
             time.sleep(DATABASE_DELAY)
             scene.postgres.primary.start()
     for reader in readers:
         reader.result()
+
+
+def _has_started(node: Node) -> bool:
+    """A node that had only just joined can have lost that entry. It then opens no port without the log."""
+    return bool(node.port or node.has_ended or node.log_lines("it has not read the log in PostgreSQL yet"))
 
 
 def _write_new_key(traffic: Traffic, node: Node) -> str:
