@@ -136,7 +136,9 @@ def request_of(identity, *, restored_at=0):
     async def last_restore():
         return restored_at
 
-    metadata = SimpleNamespace(store_id="store", iam_seq=1, last_restore=last_restore)
+    metadata = SimpleNamespace(
+        store_id="store", iam_seq=1, last_restore=last_restore, may_miss_revocations=False
+    )
     x = Exchange()
     x.now = NOW
     x.method = "POST"
