@@ -91,6 +91,7 @@ def test_uncommented_sample_has_every_key(load_text, choices):
         lines.append(line.replace("# ", "", 1) if is_key else line)
     text = "\n".join(lines).replace("root_key: null", f"root_key: {'ab' * 32}")
     text = re.sub(r"\b(url|heartbeat_url|proxy): null", r"\1: http://127.0.0.1:1", text)
+    text = text.replace("encrypt: null", "encrypt: true")
     assert "  port: 9000" in text
     loaded = load_text(text.replace("null", '"c.yaml"'))
     assert loaded.credentials
