@@ -10,7 +10,6 @@ x-node: &node
     BLEEPSTORE_AUTH_SECRET_KEY: a-secret-of-yours
     BLEEPSTORE_AUTH_KEY_FILE: /users.key
     BLEEPSTORE_METADATA_ENGINE: raft
-    BLEEPSTORE_METADATA_RAFT_PATH: /data/metadata.db      # for `bleepstore cluster`, which reads the node's files
     BLEEPSTORE_CLUSTER_BIND_ADDR: ":9100"
     BLEEPSTORE_CLUSTER_PEERS: node-1:9100,node-2:9100,node-3:9100
     # This secret encrypts the traffic between the nodes. Create your own with `openssl rand -hex 32`.

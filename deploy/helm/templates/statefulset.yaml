@@ -85,8 +85,6 @@ spec:
             - {name: BLEEPSTORE_SERVER_PORT, value: "9000"}
             - {name: BLEEPSTORE_METADATA_ENGINE, value: {{ eq $mode "cluster" | ternary "raft" "sqlite" }}}
             {{- if eq $mode "cluster" }}
-            # `bleepstore cluster` learns from the node's files whether the cluster is encrypted.
-            - {name: BLEEPSTORE_METADATA_RAFT_PATH, value: /data/metadata.db}
             # Without its address, a node could not start until the peers' DNS name resolves.
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: BLEEPSTORE_CLUSTER_BIND_ADDR, value: "{{ .Values.ipv6 | ternary "[$(POD_IP)]" "$(POD_IP)" }}:9100"}

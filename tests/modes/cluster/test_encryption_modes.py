@@ -6,6 +6,7 @@ import stat
 from pathlib import Path
 
 import pytest
+from bleepstore_metadata_raft.cli import cluster_client
 from bleepstore_metadata_raft.replication.stored_node import stored_node
 from bleepstore_metadata_raft.startup.encryption_mode import record_path
 from bleepstore_metadata_raft.startup.node_tls import certificate_path
@@ -43,7 +44,7 @@ def database(node: Node) -> Path:
 
 @pytest.mark.parametrize("log", LOGS)
 def test_upgraded_cluster_keeps_its_mode_until_the_step_and_never_falls_back(
-    tmp_path: Path, log: str
+    tmp_path: Path, log: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     code = environment_of(LAST_RELEASE, tmp_path / "code")
     with log_settings(tmp_path / "postgres", log) as settings, stopped_nodes(tmp_path, **settings) as nodes:
@@ -64,8 +65,11 @@ def test_upgraded_cluster_keeps_its_mode_until_the_step_and_never_falls_back(
         assert "cluster.encrypt: true" in wait_for_kind(first, "cluster-not-encrypted")["remedy"]
         check_objects(nodes)
 
-        # A command that does not find the data directory of a member encrypts.
-        status, text = cluster(first, "export", str(tmp_path / "elsewhere"))
+        # Without a data directory, a command follows only its own node, and only on this machine.
+        assert cluster(first, "export", str(tmp_path / "beside"))[0] == 0
+        with monkeypatch.context() as patches:
+            patches.setattr(cluster_client, "is_local", lambda ip: False)
+            status, text = cluster(first, "export", str(tmp_path / "elsewhere"))
         assert status == 2
         assert MAY_CONNECT in text
 

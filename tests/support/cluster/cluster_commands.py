@@ -9,7 +9,6 @@ from io import StringIO
 from typing import Any
 
 from bleepstore.cli.main import main
-from bleepstore_metadata_raft.startup.encryption_mode import has_joined, record_path
 
 from tests.support.cluster.cluster_nodes import Node
 from tests.support.waiting import wait_for
@@ -22,17 +21,10 @@ AFTER_UPGRADE = {"cluster-not-encrypted", "upgrade-not-finished"}
 def cluster(node: Node, *arguments: str) -> tuple[int, str]:
     """Run an action, and return its exit code and output."""
     action, *others = arguments
-    if action not in ("join", "export") and is_unencrypted_member(node):
-        others.insert(0, str(node.data))  # without it, the command would encrypt
     text = StringIO()
     with redirect_stdout(text), redirect_stderr(text):
         code = main(["cluster", action, "--config", str(node.configure()), *others])
     return code, text.getvalue()
-
-
-def is_unencrypted_member(node: Node) -> bool:
-    database = node.data / "metadata.db"
-    return has_joined(database) and not record_path(database).exists()
 
 
 def node_id(node: Node) -> str:

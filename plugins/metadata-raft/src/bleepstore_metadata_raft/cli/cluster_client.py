@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
+import ssl
 import time
 from collections.abc import Iterator, Sequence
 
@@ -15,11 +17,12 @@ from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import Site
 from bleepstore_metadata_raft.membership.old_nodes import old_nodes_message
 from bleepstore_metadata_raft.network.internal_http.client import Client, cluster_client
-from bleepstore_metadata_raft.network.internal_http.faults import OtherRelease
+from bleepstore_metadata_raft.network.internal_http.faults import NOT_TLS, OtherRelease
+from bleepstore_metadata_raft.network.ip_addresses import is_local
 from bleepstore_metadata_raft.network.node_discovery import ANY, join_address, split_address
 from bleepstore_metadata_raft.replication.log_zones import large_zone_warnings
 from bleepstore_metadata_raft.settings import ClusterSettings
-from bleepstore_metadata_raft.startup.encryption_mode import encrypts
+from bleepstore_metadata_raft.startup.encryption_mode import encrypts, has_joined
 from bleepstore_metadata_raft.status.cluster_status import (
     ANSWER_TIMEOUT,
     ClusterStatus,
@@ -48,14 +51,39 @@ def client_of(settings: Settings) -> Iterator[tuple[Client, Sequence[Member]]]:
     """A client, and the nodes in the configuration. Raises CommandFailed for the errors of nodes."""
     check_engine(settings)
     cluster: ClusterSettings = settings.sections["cluster"]
-    is_encrypted = encrypts(cluster, settings.sections["metadata.raft"].path)
+    known = _known_nodes(cluster)
+    database = settings.sections["metadata.raft"].path
+    is_encrypted = encrypts(cluster, database)
+    # The configuration of a node need not name its data directory, where its mode is recorded.
+    if is_encrypted and cluster.bind_addr and not (cluster.demands_encryption or has_joined(database)):
+        is_encrypted = not _is_plain_and_local(_reachable(cluster.bind_addr))
     client = cluster_client(Membership(Member("operator", "")), cluster, is_encrypted=is_encrypted)
     try:
-        yield client, _known_nodes(cluster)
+        yield client, known
     except StorageFault as fault:
         raise CommandFailed(str(fault)) from fault
     finally:
         client.close()
+
+
+def _is_plain_and_local(address: str) -> bool:
+    """Whether the node at an address is on this machine, and answers a handshake in plain text.
+
+    The answer of another machine does not count, because anyone on the network could forge it.
+    """
+    host, port = split_address(address)
+    with (
+        contextlib.suppress(OSError),
+        socket.create_connection((host.strip("[]"), port), ANSWER_TIMEOUT) as connection,
+    ):
+        if is_local(connection.getpeername()[0]):
+            try:
+                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(
+                    connection, server_hostname="node"
+                ).close()
+            except ssl.SSLError as error:
+                return error.reason in NOT_TLS
+    return False
 
 
 def _known_nodes(cluster: ClusterSettings) -> list[Member]:
