@@ -11,7 +11,7 @@ import socketserver
 import struct
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import quote
 
@@ -105,6 +105,31 @@ def test_request_after_a_refused_upload_is_not_taken_for_its_body(
         s3.put_object(Bucket="missing", Key="key", Body=b"x")
     s3.put_object(Bucket="bucket", Key="after-refusal", Body=b"content")
     assert server.read("bucket", "after-refusal") == b"content"
+
+
+def test_node_learns_that_its_client_has_given_up(tmp_path: Path) -> None:
+    """Otherwise the node would repeat the write after a pause, and replace a newer one."""
+    has_request = threading.Event()
+    has_ended = threading.Event()
+
+    class StalledNode(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            if self.rfile.readline().startswith(b"DELETE"):
+                has_request.set()
+                with suppress(ConnectionResetError):
+                    self.rfile.read()
+                has_ended.set()
+            else:  # a health check
+                self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), StalledNode) as node:
+        threading.Thread(target=node.serve_forever, daemon=True).start()
+        with haproxy(tmp_path, [f"127.0.0.1:{node.server_address[1]}"] * 3) as balancer:
+            with Connection(balancer.port) as connection:
+                connection.send(request_bytes("DELETE", "/bucket/key", {"Host": "s3.example.com"}))
+                wait_for(has_request.is_set, "the request at the node")
+            wait_for(has_ended.is_set, "the end of the node's connection", 30)
+        node.shutdown()
 
 
 def test_large_upload_is_streamed_and_can_be_downloaded(
