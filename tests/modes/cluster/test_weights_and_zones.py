@@ -180,7 +180,8 @@ def test_settings_wait_until_all_members_are_in_service(tmp_path: Path) -> None:
         nodes[number].set_site(**sites[number])
         nodes[number].start()
 
-    with running(tmp_path, None, cluster=FILES) as nodes:
+    # Only a cluster that an earlier release has created lacks the level.
+    with running(tmp_path, None, cluster=FILES, known_levels=[23]) as nodes:
         client(nodes[0]).create_bucket(Bucket="bucket")
         before = level(nodes[0])
         write(nodes[0], keys)

@@ -104,7 +104,9 @@ def _check_port(cluster: ClusterSettings, setting: str, address: str) -> None:
 
 def _check_postgres(cluster: ClusterSettings) -> None:
     if not cluster.dsn.reveal().lower().startswith(("postgresql://", "postgres://")):
-        raise ConfigError("cluster.dsn: must be a URI of the form postgresql://user:password@host/database")
+        raise ConfigError(
+            "cluster.dsn: must be set to a URI of the form postgresql://user:password@host/database"
+        )
     if find_spec("asyncpg") is None:
         from bleepstore_metadata_raft.startup.log_kinds import missing_driver_message
 
