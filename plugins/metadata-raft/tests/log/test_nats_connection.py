@@ -182,3 +182,19 @@ async def test_error_of_abandoned_call_is_not_logged(caplog: pytest.LogCaptureFi
     await asyncio.sleep(0)
     gc.collect()
     assert not caplog.records
+
+
+async def test_single_refusal_does_not_prove_another_password() -> None:
+    """A server that reloads its routes refuses the clients that are just signing in."""
+    answers = [b"-ERR 'Authorization Violation'\r\n", b"PONG\r\n"]
+
+    async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(b'INFO {"max_payload": 1024, "auth_required": true}\r\n')
+        await reader.readuntil(b"PING\r\n")
+        writer.write(answers.pop(0))
+        writer.close()
+
+    async with await asyncio.start_server(greet, "127.0.0.1", 0) as server:
+        _, port = server.sockets[0].getsockname()
+        assert not await refuses_password(f"127.0.0.1:{port}", user=USER, password=PASSWORD)
+    assert answers == []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import ssl
 from dataclasses import dataclass
 from pathlib import Path
@@ -61,6 +62,8 @@ async def _issue(cluster: ClusterSettings, database: Path, address: str) -> TlsS
     hosts = [split_address(one)[0] for one in (address, *cluster.peers)]
     # With DNS discovery, the other nodes dial addresses even if this one advertises a name.
     hosts += await resolve(address)
+    # Its own peers need not list this node. The others probably know it by one of these names.
+    hosts += [cluster.node_id, socket.gethostname()]
     path = certificate_path(database)
     path.unlink(missing_ok=True)  # on a full disk, the new file needs the space of the old one
     write_file(path, issue(cluster.secret.reveal(), hosts), durable=False)

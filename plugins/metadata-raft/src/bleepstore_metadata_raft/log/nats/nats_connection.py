@@ -264,11 +264,16 @@ def server_info(client: Client) -> Mapping[str, Any]:
 
 async def refuses_password(server: str, *, user: str, password: str, tls: NatsTls | None = None) -> bool:
     """Whether a server refuses a password. One that does not answer refuses nothing."""
-    try:
-        await close(await connect((server,), user=user, password=password, tls=tls))
-    except LogUnavailable as error:
-        return REFUSED in str(error).lower()
-    return False
+
+    async def is_refused() -> bool:
+        try:
+            await close(await connect((server,), user=user, password=password, tls=tls))
+        except LogUnavailable as error:
+            return REFUSED in str(error).lower()
+        return False
+
+    # A server that reloads its routes refuses the clients that are just signing in, so ask twice.
+    return await is_refused() and await is_refused()
 
 
 async def close(client: Client) -> None:
