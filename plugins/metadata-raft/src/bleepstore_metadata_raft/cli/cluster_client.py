@@ -77,10 +77,10 @@ def _is_plain_and_local(address: str) -> bool:
         socket.create_connection((host.strip("[]"), port), ANSWER_TIMEOUT) as connection,
     ):
         if is_local(connection.getpeername()[0]):
+            # The context trusts no certificate, so the handshake always fails. Only the reason matters.
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             try:
-                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(
-                    connection, server_hostname="node"
-                ).close()
+                context.wrap_socket(connection, server_hostname="node").close()
             except ssl.SSLError as error:
                 return error.reason in NOT_TLS
     return False

@@ -62,7 +62,7 @@ async def _issue(cluster: ClusterSettings, database: Path, address: str) -> TlsS
     hosts = [split_address(one)[0] for one in (address, *cluster.peers)]
     # With DNS discovery, the other nodes dial addresses even if this one advertises a name.
     hosts += await resolve(address)
-    # Its own peers need not list this node. The others probably know it by one of these names.
+    # ``cluster.peers`` may list only the other nodes, which probably dial this one by one of these names.
     hosts += [cluster.node_id, socket.gethostname()]
     path = certificate_path(database)
     path.unlink(missing_ok=True)  # on a full disk, the new file needs the space of the old one
