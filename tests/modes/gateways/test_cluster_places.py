@@ -186,7 +186,8 @@ def test_founders_refuse_single_writer_after_their_service_has_failed_its_test(t
         for node in site.nodes:
             site.launch(node, conditions="single_writer")
         wait_for(lambda: any(node.log_lines("so no new cluster starts with it") for node in site.nodes))
-        assert site.names() == []
+        # A node that was killed during its own test of the service leaves test objects for a later clean-up.
+        assert site.names() == site.names("right/.bleepstore/probes/")
 
 
 @pytest.mark.full
