@@ -27,7 +27,6 @@ import asyncio
 import contextlib
 import json
 import logging
-import math
 import re
 import sqlite3
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
@@ -47,7 +46,7 @@ from bleepstore.sqlite.command_queue import CommandQueue
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.engine import NO_WRITER, SqliteEngine
 from bleepstore.sqlite.schema import FEATURE_LEVEL
-from bleepstore.storage import Measure, StorageFault, Unavailable
+from bleepstore.storage import Measure, Unavailable
 
 from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
 from bleepstore_metadata_raft.log.log_entry import store_task_command
@@ -66,7 +65,7 @@ from bleepstore_metadata_raft.membership.roster import Roster
 from bleepstore_metadata_raft.network.internal_http.client import cluster_client
 from bleepstore_metadata_raft.network.key_requests import ask_to_unwrap
 from bleepstore_metadata_raft.network.node_discovery import Discovery
-from bleepstore_metadata_raft.network.start_wait import StartWait
+from bleepstore_metadata_raft.network.remote_processes import RemoteProcesses
 from bleepstore_metadata_raft.replication.garbage import GarbageProgress
 from bleepstore_metadata_raft.replication.log_hold_limit import HoldLimit
 from bleepstore_metadata_raft.replication.log_holds import CopyProgress
@@ -88,13 +87,13 @@ from bleepstore_metadata_raft.startup.encryption_mode import (
     record_mode,
     record_when_proven,
 )
+from bleepstore_metadata_raft.startup.joining import Joining
 from bleepstore_metadata_raft.startup.log_kinds import has_old_log_server, log_mismatch
 from bleepstore_metadata_raft.startup.log_recovery import LogRecovery
 from bleepstore_metadata_raft.startup.log_start import LogStart, starting_identity
 from bleepstore_metadata_raft.startup.metadata_copy import fetch_copy, read_copy, remove_copies
 from bleepstore_metadata_raft.startup.node_tls import NodeTls, load_tls
-from bleepstore_metadata_raft.startup.start_check import INTERVAL, StartCheck
-from bleepstore_metadata_raft.startup.waiting_server import WaitingServer
+from bleepstore_metadata_raft.startup.start_check import StartCheck
 from bleepstore_metadata_raft.status.cluster_status import Answer, own_status
 from bleepstore_metadata_raft.status.last_contact import Contact, is_recent
 
@@ -102,10 +101,6 @@ SYNC_INTERVAL = 10.0
 """Seconds between two checks of the length of the log, and of the nodes that keep it."""
 POLL_INTERVAL = 1.0
 """Seconds between two checks of the members, in a process that does not follow the log."""
-SILENCE = 60.0
-"""If a node is out of service and does not answer for these seconds, its processes count as dead."""
-FOUNDING_TIME = 20.0
-"""Seconds after which a new log is overdue, and the node tells ``cluster status`` what it waits for."""
 REMOVAL_ATTEMPTS = 8
 """Number of times that the removal of a member is proposed, every :data:`POLL_INTERVAL`."""
 CUT_OFF = "this node has no contact with the other nodes and may be missing their writes; check the network"
@@ -171,8 +166,7 @@ class RaftEngine(SqliteEngine):
         """Only the process with the writer role has this attribute."""
         self._refusal = ""
         """The reason why the other nodes refuse this one, if it has no contact with them."""
-        self._silent: dict[str, float] = {}
-        """For the address of each node that is out of service, the time since which it has not answered."""
+        self._processes = RemoteProcesses(self.client, self.membership)
 
     async def start(self) -> None:
         """Open or create this node's copy of the metadata. A new node waits for the log."""
@@ -360,10 +354,9 @@ class RaftEngine(SqliteEngine):
         members = [Member(name, member.address) for name, member in roster.members.items()]
         out_of_service = roster.members.keys() - roster.serving
         self.membership.update(members, roster.number, out_of_service, roster.draining, roster.sites)
-
-        # The silence of a node begins when it leaves service. An earlier outage does not count.
-        out_addresses = [member.address for member in members if member.id in out_of_service]
-        self._silent = {address: self._silent.get(address, monotonic()) for address in out_addresses}
+        self._processes.set_out_of_service(
+            member.address for member in members if member.id in out_of_service
+        )
 
     async def check(self) -> None:
         """Check that this node is ready. Raises MetadataUnavailable if clients should use another node."""
@@ -471,7 +464,15 @@ class RaftEngine(SqliteEngine):
             writer.run_until_stop(self.recovery.run(), repair.run(), self.hold_limit.run())
             if self.is_encrypted:
                 writer.run_until_stop(record_when_proven(self._path, self.client, lambda: self.has_lease))
-            await self._join(writer, self._start_check)
+            await Joining(
+                cluster=self._cluster,
+                tls=self.tls.http,
+                log=self._log,
+                role=self.log_role,
+                may_found=self._may_found,
+                start_check=self._start_check,
+                other_addresses=others,
+            ).wait(writer, is_starting=self._is_starting)
             await repair.before_start()
         except BaseException:
             await self._close_writer(writer)
@@ -481,49 +482,9 @@ class RaftEngine(SqliteEngine):
     def _report_halt(self, is_halted: bool) -> None:
         self._horizon.writer_failed = is_halted
 
-    async def _join(self, writer: LogWriter, start_check: StartCheck) -> None:
-        """Wait until this node is in service. Only a new node may wait long. Raises MetadataFailed."""
-        joining = asyncio.create_task(writer.joined(), name="joining")
-        wait = StartWait()
-        server = WaitingServer(self._cluster, self.tls.http, wait)
-        # A node that may found (create) the log answers `cluster status` once the log is overdue.
-        answers_at = monotonic() + FOUNDING_TIME if self._may_found else math.inf
-        try:
-            while True:
-                done, _ = await asyncio.wait((joining,), timeout=INTERVAL)
-                if done:
-                    break
-
-                if writer.replica.joined:
-                    await server.stop()
-                else:
-                    wait.report(await self._awaited_by_new_node())
-                    if monotonic() > answers_at:
-                        await server.start()
-                await start_check.check(asks_itself=self._is_starting, is_starting=self._is_starting)
-            joining.result()  # raises if joining has failed
-        finally:
-            joining.cancel()
-            await server.stop()
-
     @property
     def _may_found(self) -> bool:
         return self._log_plan is None or self._log_plan.may_found
-
-    async def _awaited_by_new_node(self) -> str:
-        """The reason why a new node still waits, as a text for the operator."""
-        if self._cluster.log == "postgres":
-            reason = "it has not read the log in PostgreSQL yet"
-            return reason if self._log is None else f"{reason}: {self._log.outage}"
-
-        if self._log is not None:
-            names = self._log.unresolved_names
-            if names:
-                return f"it cannot resolve {', '.join(names)}, the names in the certificates of its peers"
-
-        peers = ", ".join(sorted(await self.other_addresses()) or self._cluster.peers)
-        needs = "three nodes" if self.log_role is LogRole.CLUSTERED else "the node that keeps it"
-        return f"it has not read the Raft log yet, which needs {needs}; its peers are {peers or 'none'}"
 
     def _make_writer(
         self, connection: sqlite3.Connection, reserve: DiskReserve, checkpoints: Checkpoints
@@ -712,30 +673,11 @@ class RaftEngine(SqliteEngine):
         raise Unavailable("the Raft log is not accepting entries; try again later")
 
     async def is_alive(self, holder: str) -> bool:
-        """Whether a process of any node is alive.
-
-        Its node answers this. If the node does not answer, the process counts as alive until the node has
-        been out of service for a while.
-        """
+        """Whether a process of any node is alive."""
         address, _, process = holder.rpartition("/")
         if address == self.membership.me.address:
             return await self.is_alive_here(process)
-
-        member = next((member for member in self.membership.members if member.address == address), None)
-        if member is None:
-            return False
-
-        try:
-            alive = bool(await self.client.ask(member, "GET", f"/alive/{process}"))
-        except StorageFault:
-            if self.membership.in_service(member.id):
-                return True
-            now = monotonic()
-            silent_since = self._silent.setdefault(address, now)
-            return now - silent_since < SILENCE
-
-        self._silent.pop(address, None)
-        return alive
+        return await self._processes.is_alive(address, process)
 
     async def ask_nodes_to_unwrap(self, key: DataKey) -> Sequence[KeyAnswer]:
         """Ask all members to decrypt a data key. Omits this node if only a CLI command runs on it."""

@@ -12,9 +12,9 @@ import pytest
 from bleepstore.problems import Problems
 from bleepstore.settings import Settings
 from bleepstore.testing.memory import MemoryBackend
-from bleepstore_metadata_raft import engine as engine_module
 from bleepstore_metadata_raft.engine import RaftEngine
 from bleepstore_metadata_raft.files.tasks import serve
+from bleepstore_metadata_raft.network import remote_processes
 from bleepstore_metadata_raft.settings import ClusterSettings
 
 from tests.support.waiting import async_wait_for
@@ -57,7 +57,7 @@ async def test_liveness_of_processes_is_asked_from_their_nodes(tmp_path, memory_
 
                 await async_wait_for(both_are_alive)
                 address = two.holder.partition("/")[0]
-                one._silent.clear()
+                one._processes._silent.clear()
 
                 async def earlier_process_is_dead() -> bool:
                     return not await one.is_alive(f"{address}/1-0123")
@@ -65,7 +65,7 @@ async def test_liveness_of_processes_is_asked_from_their_nodes(tmp_path, memory_
                 await async_wait_for(earlier_process_is_dead)  # wait until its server listens
             assert not await one.is_alive("127.0.0.1:1/1-0123")  # not a member
         assert await one.is_alive(two.holder)  # it may only have lost contact
-        monkeypatch.setattr(engine_module, "SILENCE", 0.0)
+        monkeypatch.setattr(remote_processes, "SILENCE", 0.0)
         assert not await one.is_alive(two.holder)
 
 
@@ -74,7 +74,7 @@ async def test_silence_of_an_earlier_outage_does_not_count(tmp_path, memory_log)
     async with node(tmp_path / "one", memory_log) as one:
         async with node(tmp_path / "two", memory_log) as two:
             address = two.membership.me.address
-            one._silent[address] = monotonic() - 2 * engine_module.SILENCE
+            one._processes._silent[address] = monotonic() - 2 * remote_processes.SILENCE
             async with node(tmp_path / "three", memory_log):  # the members change while it is in service
                 await one.current()
         await async_wait_for(lambda: one.membership.has_left(two.membership.me.id))

@@ -7,9 +7,7 @@ an entry is to send it to the log. A node is *in service* while it keeps up with
 1. ``submit`` queues a command as a *job*.
 2. The waiting jobs form an entry. If another entry is under way, they do so only once there are
    NEXT_ENTRY_COMMANDS of them. Up to MAX_ENTRIES entries are proposed at once.
-3. The entry is proposed repeatedly until the log has it, or until its commands are outdated. In that case an
-   empty entry follows. All nodes skip an entry that comes after a later one of the same node, so the outcome
-   is known as soon as either of them is in the log, and no command is applied twice.
+3. The entry is proposed until the log has it, or until its commands are outdated (``proposals``).
 4. The ``follower`` reads the entry from the log and applies it. Barriers are answered now.
 5. Other commands are answered when all nodes in service have applied the entry, so that each of them returns
    the write from then on.
@@ -36,20 +34,19 @@ import secrets
 import sqlite3
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
-from dataclasses import dataclass, field
 from typing import Any
 
 from bleepstore.events import CLIENT_LEVEL
 from bleepstore.metadata import MetadataBusy, MetadataFailed, MetadataFull
 from bleepstore.metadata.commands import Barrier, Command
 from bleepstore.sqlite.checksums.backfill import FillChecksums
-from bleepstore.sqlite.command_queue import OVERTAKEN, CommandOutdated, CommandQueue, QueuedCommand
+from bleepstore.sqlite.command_queue import CommandOutdated, CommandQueue, QueuedCommand
 from bleepstore.sqlite.disk_reserve import DiskReserve
 from bleepstore.sqlite.shrinking import Shrink
 from bleepstore.turns import is_set_within
 
 from bleepstore_metadata_raft.log.log_contract import Log, LogUnavailable
-from bleepstore_metadata_raft.log.log_entry import Basis, Entry, StoreTaskCommand
+from bleepstore_metadata_raft.log.log_entry import Entry, StoreTaskCommand
 from bleepstore_metadata_raft.membership.clock_check import ClockCheck, clock
 from bleepstore_metadata_raft.membership.in_service import Service, log_change
 from bleepstore_metadata_raft.membership.node_identity import ID_TAKEN, IdTaken
@@ -61,6 +58,7 @@ from bleepstore_metadata_raft.replication.follower import FetchCopy, Follower
 from bleepstore_metadata_raft.replication.level_agreement import LevelAgreement
 from bleepstore_metadata_raft.replication.log_check import LogCheck
 from bleepstore_metadata_raft.replication.node_messages import NO_QUORUM, NodeMessages
+from bleepstore_metadata_raft.replication.proposals import Proposal, Proposals
 from bleepstore_metadata_raft.replication.replica import LATE, Applied, Replica
 from bleepstore_metadata_raft.replication.site_announcement import SiteAnnouncement
 
@@ -77,8 +75,6 @@ MAX_ENTRY_BYTES = 512 * 1024
 """Maximum size of an entry, unless it has only one command."""
 MAX_WAIT = 2.0
 """Seconds after which a command that still waits for an entry is outdated."""
-RETRY_DELAY = 0.1
-"""Seconds between two proposals of the same entry."""
 EMPTY_DELAY = 2.0
 """Seconds for which empty nodes wait when a cluster starts, so that a node with data defines the store."""
 FOUNDING_LEVEL = BASIS_LEVEL
@@ -96,19 +92,6 @@ CATCH_UP_TIMEOUT = 60.0
 DISK_FULL = "the disk is full"
 
 log = logging.getLogger("bleepstore.cluster")
-
-
-@dataclass(slots=True, eq=False)
-class _Proposal:
-    """An entry of this node that it has not read back from the log yet."""
-
-    entry: Entry
-    jobs: list[QueuedCommand]
-    data: bytes = b""
-    """The encoded entry."""
-    proposed_at: int = 0
-    """Time of the last attempt."""
-    task: asyncio.Task[None] = field(init=False)
 
 
 class LogWriter(CommandQueue):
@@ -161,12 +144,6 @@ class LogWriter(CommandQueue):
         self._is_new = not replica.joined
         self._may_found = may_found
 
-        self._number = 0
-        """Number of the last entry that this run has proposed."""
-        self._proposals: dict[int, _Proposal] = {}
-        """Entries that were not yet read from the log, by number."""
-        self._last_notes: dict[str, int] = {}
-        """Number of the last entry with a note of each kind."""
         self._unanswered: list[tuple[int, frozenset[str], list[QueuedCommand]]] = []
         """Applied entries that wait for other nodes: the index, the nodes in service at it, and the jobs."""
         self._expected_commands = 0
@@ -179,6 +156,14 @@ class LogWriter(CommandQueue):
         self.check: LogCheck = LogCheck(replicated, replica, lambda: self._messages.report_to_all())
         self._messages = NodeMessages(replicated, self.service, self.clocks, self.check, self._answer_applied)
         self.holds = self._messages.holds
+        self._proposals = Proposals(
+            replicated,
+            replica,
+            run=self._name,
+            service=self.service,
+            check=self.check,
+            absences=self.absences,
+        )
 
         async def free_disk_space() -> None:
             reserve.give()  # deletes the file that reserves disk space
@@ -235,14 +220,14 @@ class LogWriter(CommandQueue):
         if not replica.joined:
             level = max(replica.level, FOUNDING_LEVEL)
             store = {"store": replica.store_id, "seq": replica.seq, "level": level}
-            self._propose([], {"kind": "store", "node": self.service.me, **store})
+            self._proposals.add([], {"kind": "store", "node": self.service.me, **store})
 
     async def _wait_for_log(self) -> None:
         while True:
             with contextlib.suppress(LogUnavailable):
                 await self._log.status()
                 return
-            await asyncio.sleep(RETRY_DELAY)
+            await asyncio.sleep(TICK)
 
     async def joined(self) -> None:
         """Wait until this node is in service. Raises MetadataFailed if it cannot follow the log.
@@ -282,7 +267,7 @@ class LogWriter(CommandQueue):
         self._ended = True
         await _cancel(self._tasks)
         await self.follower.stop()
-        await _cancel([proposal.task for proposal in self._proposals.values()])
+        await _cancel([proposal.task for proposal in self._proposals.all()])
         self.give_up(time.monotonic())
         self._reserve.give()
 
@@ -365,84 +350,29 @@ class LogWriter(CommandQueue):
 
     def run(self, jobs: list[QueuedCommand]) -> None:
         """Propose the jobs from :meth:`take` as one entry."""
-        self._propose(jobs, {})
+        self._proposals.add(jobs, {})
 
     def outdated_before(self) -> float:
         """Commands that were submitted before this time are not sent to the log: see ``renewal``."""
         return max(time.monotonic() - MAX_WAIT, self.absences.last_end())
 
-    def _propose(self, jobs: list[QueuedCommand], note: Mapping[str, Any], *, supersedes: str = "") -> None:
-        """Create the next entry, and propose it in the background.
-
-        ``supersedes``: the kind of an entry without a note, of which only the newest is needed.
-        """
-        self._number += 1
-        if kind := note.get("kind", supersedes):
-            self._supersede_note(kind)
-
-        commands = tuple(job.command for job in jobs if not isinstance(job.command, Barrier))
-        has_basis = commands and self.replica.level >= BASIS_LEVEL
-        basis = Basis(self.service.me, self.service.applied) if has_basis else None
-        entry = Entry(self._name, self._number, commands, note, basis)
-        proposal = _Proposal(entry, jobs)
-        self._proposals[self._number] = proposal
-        proposal.task = asyncio.create_task(self._send(proposal), name=f"entry {self._number}")
-
-    def _supersede_note(self, kind: str) -> None:
-        """Record that the newest entry has a note of this kind. The previous one counts as lost."""
-        if kind == "in":  # the note that puts a node in service is also a heartbeat
-            kind = "beat"
-        previous = self._last_notes.get(kind)
-        if previous in self._proposals:
-            self._proposals.pop(previous).task.cancel()
-        self._last_notes[kind] = self._number
-
     def remove(self, node: str) -> None:
         """Propose to remove a member. It must be out of service."""
-        self._propose([], {"kind": "remove", "node": self.service.me, "of": node})
-
-    async def _send(self, proposal: _Proposal) -> None:
-        """Propose an entry until the log contains it. The task is cancelled if that is no longer useful."""
-        entry = proposal.entry
-        proposal.data = entry.encode(self.replica.level)
-        created = time.monotonic()
-        while True:
-            # A log that has lost entries must not get new ones in their place: see ``log_check``.
-            await self.check.confirmed()
-            if entry.commands and created < max(time.monotonic() - OVERTAKEN, self.absences.absent_at):
-                break
-            proposal.proposed_at = clock()
-            try:
-                await self._log.propose(f"{entry.writer}-{entry.number}", proposal.data)
-            except LogUnavailable as error:
-                log.debug("entry %d may not have reached the log: %s", entry.number, error)
-                await asyncio.sleep(RETRY_DELAY)
-            else:
-                return
-
-        # The clients may have given up. The log decides whether it has their entry, or this one overtakes it.
-        self._propose([], {}, supersedes="overtaking")
+        self._proposals.add([], {"kind": "remove", "node": self.service.me, "of": node})
 
     def give_up(self, before: float) -> None:
         """Answer commands that were submitted before that time with an error."""
         super().give_up(before)
-        for number, proposal in list(self._proposals.items()):
-            if not proposal.jobs:
-                continue
-            newest_job = proposal.jobs[-1]
-            if newest_job.submitted < before:
-                del self._proposals[number]
-                proposal.task.cancel()
+        for proposal in self._proposals.all():
+            if proposal.jobs and proposal.jobs[-1].submitted < before:
+                self._proposals.end(proposal.entry.number)
                 self.done(proposal.jobs)
 
     # --- applying entries -------------------------------------------------------------------------------
 
     def decode(self, data: bytes) -> Entry:
-        """Decode an entry, unless the log returns the very object that this node has proposed."""
-        for proposal in self._proposals.values():
-            if proposal.data is data:
-                return proposal.entry.logged(data)
-        return Entry.decode(data)
+        """Decode an entry of the log. Raises Undecodable."""
+        return self._proposals.decode(data)
 
     def process_applied(self, entries: Sequence[Applied]) -> None:
         """Handle entries that the follower has applied, and send receipts to the nodes that proposed them."""
@@ -497,14 +427,13 @@ class LogWriter(CommandQueue):
         if not is_mine:
             return
 
-        overtaken = [number for number in self._proposals if number < entry.number]
-        for number in overtaken:
-            self._answer_overtaken(number)
+        for earlier in self._proposals.all():
+            if earlier.entry.number < entry.number:
+                self._answer_overtaken(earlier)
 
-        proposal = self._proposals.pop(entry.number, None)
+        proposal = self._proposals.end(entry.number)
         if proposal is None:
             return  # it was given up, or its note was superseded
-        proposal.task.cancel()
         self.check.answered(proposal.proposed_at)
         if not proposal.jobs:
             return
@@ -536,16 +465,15 @@ class LogWriter(CommandQueue):
             namesake = self.replica.roster.members[self.service.me]
             raise IdTaken(ID_TAKEN.format(id=self.service.me, address=namesake.address))
 
-    def _answer_overtaken(self, number: int) -> None:
+    def _answer_overtaken(self, proposal: Proposal) -> None:
         """Answer the commands of an entry that a later one has overtaken, and that is never applied."""
-        proposal = self._proposals.pop(number)
-        proposal.task.cancel()
+        self._proposals.end(proposal.entry.number)
         for job in proposal.jobs:
             if not isinstance(job.command, Barrier):  # the later entry is as good a barrier
                 job.fault = CommandOutdated(LATE)
         if proposal.jobs:
             self.done(proposal.jobs)
-        if number == self._last_notes.get("beat"):
+        if self._proposals.is_last_heartbeat(proposal.entry.number):
             self.service.beat_lost()
 
     # --- service and clocks -------------------------------------------------------------------------------
@@ -562,7 +490,7 @@ class LogWriter(CommandQueue):
             note = service.next_note(now)
             if note is not None:
                 self._add_heartbeat_values(note)
-                self._propose([], note)
+                self._proposals.add([], note)
         if service.is_serving(now):
             self._entered_service.set()
 
