@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 from defusedxml.ElementTree import fromstring
 
 from tests.support.iam_policies import policy
+from tests.support.waiting import wait_for
 
 
 @dataclass(frozen=True)
@@ -63,6 +64,19 @@ def outcome(call: Callable[..., Any], *arguments: Any, **parameters: Any) -> str
     except ClientError as error:
         return f"{error.response['ResponseMetadata']['HTTPStatusCode']} {error.response['Error']['Code']}"
     return ""
+
+
+def succeeds(call: Callable[..., Any], *arguments: Any, **parameters: Any) -> bool:
+    """Whether a call succeeds. It is repeated after a 503, which says nothing about permissions."""
+    error = ""
+
+    def is_answered() -> bool:
+        nonlocal error
+        error = outcome(call, *arguments, **parameters)
+        return not error.startswith("503 ")
+
+    wait_for(is_answered, lambda: f"another answer than {error}")
+    return not error
 
 
 def add_access_key(url: str, signer: Any, **parameters: str) -> KeyPair:

@@ -9,7 +9,7 @@ import pytest
 from botocore.config import Config
 
 from tests.support.commands import run
-from tests.support.query_calls import outcome
+from tests.support.query_calls import succeeds
 from tests.support.server import ServerProcess
 
 SESSION = boto3.session.Session(region_name="us-east-1")
@@ -42,7 +42,7 @@ def can_write(server, key="a", access_key="app"):
     keys = {"aws_access_key_id": access_key, "aws_secret_access_key": SECRET}
     config = Config(retries={"total_max_attempts": 1})
     with closing(SESSION.client("s3", endpoint_url=server.url, config=config, **keys)) as s3:
-        return outcome(s3.put_object, **LAKE, Key=key, Body=b"") == ""
+        return succeeds(s3.put_object, **LAKE, Key=key, Body=b"")
 
 
 class DeclaredStore:

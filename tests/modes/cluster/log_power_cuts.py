@@ -29,6 +29,7 @@ from bleepstore_metadata_raft.log.nats.nats_log import NatsLog
 from tests.faults.durability.disk_log import Entry, Kind
 from tests.faults.durability.power_cut import Chance, Disk, Journal
 from tests.faults.durability.system_calls import entries, traced
+from tests.support.cluster.loopback import loopback_network
 from tests.support.waiting import PATIENCE
 
 PORT = 4222
@@ -59,7 +60,7 @@ class Recording:
 @asynccontextmanager
 async def serving(folders: Sequence[Path], programs: Sequence[Path]) -> AsyncIterator[NatsLog]:
     """The log on servers in these folders, until the block ends; their names are the same each time."""
-    net = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    net = loopback_network()
     hosts = [f"{net}.{number}" for number in range(1, len(folders) + 1)]
 
     async def routes() -> list[str]:

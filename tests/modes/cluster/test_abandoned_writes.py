@@ -11,6 +11,7 @@ from http.client import HTTPResponse
 from signal import SIGCONT, SIGSTOP
 
 import pytest
+from bleepstore_metadata_raft.membership.roster import WITNESS_BEATS
 
 from tests.modes.cluster.abandoned_writes import abandoning
 from tests.support.accounts import FIRST
@@ -43,8 +44,15 @@ def nodes(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 def test_abandoned_writes_replace_no_acknowledged_one(nodes: list[Node]) -> None:
     node, other, _ = sorted(nodes, key=lambda one: one.elected)  # an election would only take longer
+
+    def last_index() -> int:
+        return max((one["applied"] for one in other.status().get("nodes", ())), default=0)
+
     with abandoning(node, other, node.processes) as replaced:
-        pass
+        # If the node was out of service before its pause, only the heartbeats of the two others end the
+        # window in which its writes still apply.
+        written = wait_for(last_index, "the status")
+        wait_for(lambda: last_index() > written + 2 * WITNESS_BEATS, "heartbeats")
     assert replaced == []
 
 

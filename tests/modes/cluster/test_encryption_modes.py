@@ -13,6 +13,7 @@ from bleepstore_metadata_raft.startup.node_tls import certificate_path
 
 from tests.support.cluster.cluster_commands import (
     cluster,
+    finish_upgrade,
     wait_for_kind,
     wait_until_green,
     wait_until_upgraded,
@@ -83,7 +84,7 @@ def test_upgraded_cluster_keeps_its_mode_until_the_step_and_never_falls_back(
         configure([third], encrypt=True, secret="a-new-secret")
         third.start()
         wait_until_upgraded(first)
-        assert cluster(first, "finish-upgrade")[0] == 0
+        assert finish_upgrade(first)[0] == 0
         wait_until_green(first)
         check_objects(nodes)
         assert stat.S_IMODE(certificate_path(database(first)).stat().st_mode) == 0o600

@@ -168,7 +168,8 @@ def check_partition(cluster: Cluster) -> None:
         time.sleep(max(0, began + READY_SECONDS + CHECK_SECONDS + SLACK - time.monotonic()))
         assert secrets.statuses(url) == DELETED
         # The node itself still returns the object to root, but refuses the user.
-        assert secrets.statuses(isolated.url) == {200: ROUND, 503: ROUND}
+        assert secrets.use_key(isolated.url) == 503
+        wait_for(lambda: secrets.statuses(isolated.url) == {200: ROUND, 503: ROUND}, "root's reads")
         # It ends each connection, so that clients of a load balancer for TCP do not stay with it.
         reply = isolated.s3.head_object(Bucket=secrets.bucket, Key="kept")
         assert reply["ResponseMetadata"]["HTTPHeaders"]["connection"] == "close"

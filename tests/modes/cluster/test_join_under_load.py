@@ -16,6 +16,7 @@ import pytest
 
 from tests.support.cluster import slow_join
 from tests.support.cluster.cluster_nodes import PORT, Node, client
+from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.status_client import problems, wait_for_problem, wait_until_resolved
 from tests.support.waiting import wait_for
@@ -30,7 +31,7 @@ COPIED = "copied the metadata of"
 @contextmanager
 def cluster(directory: Path, founders: int, **settings: Any) -> Iterator[list[Node]]:
     """Running nodes, and a last one that has never started. The first one truncates the log."""
-    network = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    network = loopback_network()
     peers = [f"{network}.{number}:{PORT}" for number in range(1, founders + 1)]
     nodes = []
     for number in range(1, founders + 2):

@@ -8,7 +8,7 @@ from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import running
 from tests.support.minio_admin import admin_error, minio_admin
-from tests.support.query_calls import KeyPair, connect, outcome
+from tests.support.query_calls import KeyPair, connect, succeeds
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -17,11 +17,11 @@ ANN = KeyPair("ann", "ann", "secret-of-ann")
 
 
 def signs(node, pair):
-    return outcome(connect(node.url, "sts", pair).get_caller_identity) == ""
+    return succeeds(connect(node.url, "sts", pair).get_caller_identity)
 
 
 def may_list(node, pair):
-    return outcome(connect(node.url, "s3", pair).list_buckets) == ""
+    return succeeds(connect(node.url, "s3", pair).list_buckets)
 
 
 def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_path):

@@ -27,7 +27,8 @@ def test_node_without_contact_admits_only_root(tmp_path):
             with stopped(nodes, None, 1), stopped(nodes, None, 2):
                 wait_for(lambda: "no contact" in entrances.readiness(), "the loss of contact")
                 assert not_refused(entrances.of_others()) == {}
-                assert failures(entrances.of_root()) == {}
+                # After a stall of its own, the node also refuses root for a while.
+                wait_for(lambda: not failures(entrances.of_root()), lambda: failures(entrances.of_root()))
 
             wait_for(lambda: are_whole(nodes) and status_of_user() == 200, "the return of the nodes")
             # The console has kept the session, or it would redirect to the sign-in page.

@@ -17,7 +17,7 @@ from botocore.exceptions import ClientError
 
 from tests.modes.cluster.faults import are_whole
 from tests.modes.cluster.sdk_traffic import balanced_cluster, traffic
-from tests.support.cluster.cluster_commands import cluster, node_id
+from tests.support.cluster.cluster_commands import finish_upgrade, node_id
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.dated_certificates import write_certificate
 from tests.support.encryption import refused
@@ -101,7 +101,7 @@ def test_rolling_upgrade_under_writes_loses_and_refuses_nothing(tmp_path: Path, 
                 wait_for(lambda: are_whole(nodes), "nodes in service")
                 wait_for_writes()
                 if node is nodes[-1]:
-                    code, text = cluster(nodes[0], "finish-upgrade")
+                    code, text = finish_upgrade(nodes[0])
                     assert (code, f"older release: {node_id(node)};" in text) == (2, True), text
                 assert node.stop() == 0
                 wait_for_writes()
@@ -111,7 +111,7 @@ def test_rolling_upgrade_under_writes_loses_and_refuses_nothing(tmp_path: Path, 
             wait_for_writes()
 
             wait_for(lambda: problems(nodes[0], "upgrade-not-finished"), "problem")
-            code, text = cluster(nodes[0], "finish-upgrade")
+            code, text = finish_upgrade(nodes[0])
             assert (code, "feature level 25" in text) == (0, True), text
             wait_for(lambda: not problems(nodes[0], "upgrade-not-finished"), "end of the problem")
             wait_for_writes()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,8 +10,10 @@ from typing import Any
 import pytest
 from botocore.exceptions import ClientError
 
+from tests.modes.cluster.faults import are_whole
 from tests.support import status_client
 from tests.support.cluster.cluster_nodes import PORT, Node, client
+from tests.support.cluster.loopback import loopback_network
 from tests.support.emulators import aws
 from tests.support.emulators.faulty_http import faulty, silent
 from tests.support.releases.archives import LAST_RELEASE
@@ -31,7 +32,7 @@ class Site:
         self.endpoint = endpoint
         self.cloud = endpoint.client()
         self.cloud.create_bucket(Bucket=BUCKET)
-        network = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+        network = loopback_network()
         hosts = [f"{network}.{number}" for number in (1, 2, 3)]
         cluster = {"peers": [f"{host}:{PORT}" for host in hosts]}
         self.nodes = [
@@ -101,6 +102,7 @@ def test_founders_with_different_prefixes_create_one_marker(site: Site) -> None:
         site.launch(node, prefix=chosen)
     for node in site.nodes:
         node.wait_until_ready()
+    wait_for(lambda: are_whole(site.nodes), "all nodes in service")
     client(refused[0]).create_bucket(Bucket="bucket")
     client(refused[0]).put_object(Bucket="bucket", Key="key", Body=b"data")
     assert [node.read("bucket", "key") for node in site.nodes] == [b"data"] * 3

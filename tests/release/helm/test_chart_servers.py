@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import random
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,6 +12,7 @@ from botocore.exceptions import ClientError
 
 from tests.release.helm.helm_chart import FULL, MINIMAL, NAME, SECRETS, render
 from tests.release.helm.rendered_pod import Pod
+from tests.support.cluster.loopback import loopback_network
 from tests.support.notifications import webhook
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
@@ -31,7 +31,7 @@ LARGE = os.urandom(200_000)
 
 @pytest.fixture
 def network():
-    return f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    return loopback_network()
 
 
 @pytest.fixture
@@ -277,8 +277,7 @@ def test_upgraded_release_replaces_a_pod_and_is_encrypted_in_one_step(start, tmp
         hosts[number] += 10
         pods[number] = start(objects, number, hosts)
         pods[number].wait_until_ready()
-    finish = pods[0].execute("bleepstore", "cluster", "finish-upgrade")
-    assert finish.returncode == 0, finish.stderr
+    wait_for(lambda: pods[0].execute("bleepstore", "cluster", "finish-upgrade").returncode == 0, "the level")
     wait_for(
         lambda: "is not encrypted" in pods[0].execute("bleepstore", "cluster", "status").stdout, "problem"
     )

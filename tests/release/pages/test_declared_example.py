@@ -1,6 +1,5 @@
 """The example of ``docs/use/declare-storage.md``: the same file runs a test, a server and a cluster."""
 
-import random
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping
@@ -13,6 +12,7 @@ from botocore.exceptions import ClientError
 from tests.release.pages.manual_pages import blocks
 from tests.support.accounts import FIRST, Account
 from tests.support.cluster.cluster_nodes import PORT
+from tests.support.cluster.loopback import loopback_network
 from tests.support.code_blocks import files, write
 from tests.support.notifications import Webhook, webhook
 from tests.support.repository import ROOT
@@ -106,7 +106,7 @@ def test_example_runs_a_server(launch_example, webhook):
 
 
 def test_example_runs_a_cluster_of_three(launch_example, webhook):
-    network = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    network = loopback_network()
     addresses = [f"{network}.{number}:{PORT}" for number in (1, 2, 3)]
     cluster = {
         "BLEEPSTORE_METADATA_ENGINE": "raft",

@@ -18,7 +18,6 @@ from __future__ import annotations
 
 import ctypes
 import json
-import random
 import socket
 import struct
 from collections.abc import Iterator
@@ -29,6 +28,7 @@ import httpx
 from tests.release.releases.snapshot_stores import SnapshotStores
 from tests.release.releases.store_facts import Facts
 from tests.support.cluster.cluster_nodes import PORT
+from tests.support.cluster.loopback import loopback_network
 from tests.support.commands import run_command
 from tests.support.releases.archives import FIRST
 from tests.support.server import ServerProcess
@@ -69,7 +69,7 @@ class ClusterStores(SnapshotStores):
     @contextmanager
     def cluster(self, *names: str) -> Iterator[list[ServerProcess]]:
         """Yield stopped nodes for these data directories, with new addresses in this order."""
-        loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+        loopback = loopback_network()
         peers = [f"{loopback}.{number}:{PORT}" for number in range(1, len(names) + 1)]
         nodes = [self._node(name, address, peers) for name, address in zip(names, peers, strict=True)]
         with ExitStack() as stack:

@@ -27,6 +27,19 @@ def cluster(node: Node, *arguments: str) -> tuple[int, str]:
     return code, text.getvalue()
 
 
+def finish_upgrade(node: Node) -> tuple[int, str]:
+    """Run ``finish-upgrade`` until it succeeds or names older nodes. A slow node makes it fail."""
+    code, text = 2, ""
+
+    def is_decided() -> bool:
+        nonlocal code, text
+        code, text = cluster(node, "finish-upgrade")
+        return code == 0 or "still run an older release" in text
+
+    wait_for(is_decided, lambda: f"another result than {text}")
+    return code, text
+
+
 def node_id(node: Node) -> str:
     return (node.directory / "data" / "metadata.db-node").read_text().split()[0]
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import os
-import random
 import re
 import shutil
 import signal
@@ -30,6 +29,7 @@ from bleepstore_metadata_raft.startup.node_tls import certificate_path
 from bleepstore_metadata_raft.status.cluster_status import cluster_status
 
 from tests.support.cluster import planted_faults, shifted_clock
+from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.node_disk import NodeDisk
 from tests.support.cluster.virtual_network import Machine, Network
 from tests.support.repository import ROOT
@@ -304,7 +304,7 @@ def running(
     :attr:`Node.known_level`, for the first nodes. ``sites``: weight and zone of the first nodes.
     """
     if network is None:
-        loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+        loopback = loopback_network()
         places = [(f"{loopback}.{number}", None) for number in range(1, count + 1)]
     else:
         places = [(machine.address, machine) for machine in network.machines[:count]]

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import random
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
 from tests.support.cluster.cluster_nodes import PORT, Node, client
+from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.postgres_process import PostgresProcess
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -19,7 +19,7 @@ BODIES = {"small": b"small", "large": b"large" * 50_000}
 @contextmanager
 def stopped_nodes(directory: Path, count: int = 3, **cluster: Any) -> Iterator[list[Node]]:
     """Nodes that list each other, and have not started. They end with the block."""
-    loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    loopback = loopback_network()
     hosts = [f"{loopback}.{number}" for number in range(1, count + 1)]
     cluster = {"peers": [f"{host}:{PORT}" for host in hosts], **cluster}
     with ExitStack() as stack:

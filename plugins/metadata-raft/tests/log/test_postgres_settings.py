@@ -30,6 +30,12 @@ HOSTILE = {
 }
 
 
+@pytest.fixture(autouse=True)
+def patient_log(monkeypatch: pytest.MonkeyPatch) -> None:
+    """These tests make each call once, so the server must not be given up on a busy machine."""
+    monkeypatch.setattr("bleepstore_metadata_raft.log.postgres.postgres_log.TIMEOUT", 3600)
+
+
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory: pytest.TempPathFactory) -> Authority:
     return Authority.issue(tmp_path_factory.mktemp("authority"))
@@ -152,8 +158,7 @@ async def test_parameters_of_libpq_take_effect(role: Role) -> None:
         assert connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL) == 7
 
 
-async def test_connect_timeout_replaces_default(role: Role, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bleepstore_metadata_raft.log.postgres.postgres_log.TIMEOUT", 3600)
+async def test_connect_timeout_replaces_default(role: Role) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         dsn = role.dsn.replace("@", f"@127.0.0.1:{silent.getsockname()[1]},")
         async with connected(f"{dsn}?connect_timeout=1") as log:

@@ -1,6 +1,5 @@
 """Real nodes that join, move and are removed."""
 
-import random
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -10,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.support.cluster.cluster_nodes import PORT, Node, client, running
+from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.virtual_network import make_network
 from tests.support.waiting import wait_for
 
@@ -19,7 +19,7 @@ pytestmark = pytest.mark.system
 @pytest.fixture
 def make(tmp_path: Path) -> Iterator[Callable[..., Node]]:
     """``make(NUMBER, **CLUSTER)``: starts a node with its own address."""
-    loopback = f"127.{random.randint(1, 250)}.{random.randint(0, 250)}"
+    loopback = loopback_network()
     made: list[Node] = []
 
     def one(number: int, *, launch: bool = True, **cluster: Any) -> Node:

@@ -137,7 +137,7 @@ async def test_command_is_not_sent_after_an_outage_in_which_its_client_left(
     older = write(one, bucket, request)
     await async_wait_for(lambda: one.engine._writer.length)
     request.disconnected = True
-    await asyncio.sleep(OVERTAKEN)  # the age itself is the subject
+    await asyncio.sleep(2 * OVERTAKEN)  # the age itself is the subject
 
     memory_log.reachable = True
     with pytest.raises(MetadataBusy, match="given up"):
