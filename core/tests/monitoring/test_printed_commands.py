@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 
 import pytest
 from bleepstore.cli.options import configuration
@@ -34,6 +35,12 @@ CONFIG = "--config /etc/b.yaml"
 def test_command_is_completed_once(written, printed):
     text = COMMANDS.complete(f"Run `bleepstore {written}`, then `ls`.")
     assert text == f"Run `bleepstore {printed}`, then `ls`." == COMMANDS.complete(text)
+
+
+def test_cluster_commands_on_another_machine_get_no_directory():
+    elsewhere = replace(COMMANDS, has_directory=False)
+    assert elsewhere.complete("`bleepstore cluster remove a`") == f"`bleepstore cluster remove a {CONFIG}`"
+    assert elsewhere.complete("`bleepstore cluster join`") == f"`bleepstore cluster join '/my data' {CONFIG}`"
 
 
 def test_store_in_two_places_is_found_by_its_configuration(tmp_path):

@@ -66,7 +66,7 @@ class PrintedCommands:
     is_node: bool = False
     has_local_storage: bool = True
     has_directory: bool = field(default=True, compare=False)
-    """False if the data directory does not exist, as before a restore."""
+    """False if the data directory does not exist, as before a restore or on an operator's machine."""
 
     @classmethod
     def of(
@@ -148,7 +148,8 @@ class PrintedCommands:
         if name in (["restore"], ["salvage"]):
             rest = [self.backup if word == BACKUP else word for word in rest]
         directory = [DIRECTORY] if self.directory is None else [self.directory] if self.directory else []
-        if name[0] == "backups" and not self.has_directory:
+        asks_nodes = name[0] == "cluster" and name[1] not in ("join", "leave")
+        if (name[0] == "backups" or asks_nodes) and not self.has_directory:
             directory = []
         if name == ["restore"] and self.is_node and self.has_local_storage and "--missing" not in rest:
             config = []  # local files can be restored only for a single server

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, replace
 
 from bleepstore.backups.recorded_runs import with_backup_problems
@@ -37,11 +37,11 @@ def configure(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Run ``bleepstore cluster status``. Raises CommandFailed."""
-    status, problems, advice = asyncio.run(_ask(options.settings))
+    status, problems, advice = asyncio.run(_ask(options.settings, options.complete))
     if options.json:
         listed = [{"id": problem.id, **asdict(problem), "node": node} for node, problem in problems]
         facts = asdict(status)
-        del facts["too_old"]  # the problems name these nodes
+        del facts["too_old"], facts["mismatches"]  # the problems name these nodes
         print_json({**facts, "problems": listed}, indent=2)
     else:
         uses_postgres = options.settings.sections["cluster"].log == "postgres"
@@ -50,23 +50,33 @@ def run(options: Namespace) -> int:
     return DONE if is_whole and not problems else FOUND
 
 
-async def _ask(settings: Settings) -> tuple[ClusterStatus, list[tuple[str, Problem]], list[str]]:
+async def _ask(
+    settings: Settings, complete: Callable[[str], str]
+) -> tuple[ClusterStatus, list[tuple[str, Problem]], list[str]]:
     """The status, the problems with the ids of their nodes (critical ones first), and advice."""
     with client_of(settings) as (client, known):
         status = await status_of_first_store(client, known)
         answering = [node.member for node in status.nodes if node.version]
         nodes = await asyncio.gather(*(ask_problems(client, member) for member in answering))
         keeps_files = await nodes_keep_files(client, status, settings)
-    nodes += [silent(node.member) for node in status.nodes if not node.version]
+    absent = [node.member for node in status.nodes if not node.version]
+    nodes += [silent(member, status.mismatches.get(member.address, "")) for member in absent]
     replicas = settings.storage.replicas if keeps_files else 0
     shares = _shares(status, replicas)
     checked = with_backup_problems(shares.with_problems(nodes))
-    problems = [(node.node, problem) for node in checked for problem in node.problems]
+    problems = [(node.node, problem) for node in checked for problem in _completed(node, complete)]
     if status.other_stores and not any(problem.kind == SEPARATE_STORES for _, problem in problems):
         problems.append((answering[0].id, separate_stores(status.other_stores)))  # its own check may be older
     problems.sort(key=lambda pair: pair[1].severity != "critical")
     advice = [*_third_copy(status, replicas), *warnings(status, settings, keeps_files=keeps_files)]
     return _with_shares(status, nodes, shares), problems, advice
+
+
+def _completed(node: NodeProblems, complete: Callable[[str], str]) -> Sequence[Problem]:
+    """The problems of a node, with commands that run as printed. A node that answers completes its own."""
+    if node.answers:
+        return node.problems
+    return [replace(problem, remedy=complete(problem.remedy)) for problem in node.problems]
 
 
 def _shares(status: ClusterStatus, replicas: int) -> NodeShares:
@@ -89,13 +99,13 @@ def _with_shares(status: ClusterStatus, answers: Sequence[NodeProblems], shares:
 
 
 def _problem_lines(problems: Sequence[tuple[str, Problem]]) -> Iterator[str]:
+    """Each problem once, with all the nodes that report it."""
+    reporters: dict[tuple[str, str, str], list[str]] = {}
     for node, problem in problems:
-        yield from (
-            "",
-            f"{problem.severity}: {problem.id} on {node}",
-            f"  {problem.text}",
-            f"  {problem.remedy}",
-        )
+        words = (f"{problem.severity}: {problem.id}", problem.text, problem.remedy)
+        reporters.setdefault(words, []).append(node)
+    for (title, text, remedy), nodes in reporters.items():
+        yield from ("", f"{title} on {', '.join(nodes)}", f"  {text}", f"  {remedy}")
 
 
 def describe(status: ClusterStatus, *, uses_postgres: bool = False) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from bleepstore import __version__
@@ -17,7 +17,7 @@ from bleepstore_metadata_raft.membership.members import Member, Membership
 from bleepstore_metadata_raft.membership.node_site import DEFAULT_SITE, dump_sites, load_sites
 from bleepstore_metadata_raft.membership.old_nodes import is_too_old
 from bleepstore_metadata_raft.network.internal_http.client import Client
-from bleepstore_metadata_raft.network.internal_http.faults import NoReply, encrypted
+from bleepstore_metadata_raft.network.internal_http.faults import Mismatch, NoReply, encrypted
 from bleepstore_metadata_raft.network.internal_http.tls import uses_tls
 from bleepstore_metadata_raft.replication.writer import LogWriter
 
@@ -106,6 +106,8 @@ class ClusterStatus:
     """The addresses of configured nodes that belong to another store. They are not in ``nodes``."""
     too_old: Sequence[str] = ()
     """The addresses of the members that answer with a release before 0.8."""
+    mismatches: Mapping[str, str] = field(default_factory=dict)
+    """For each address at which a node runs with other settings, such as another secret, what differs."""
 
     @property
     def serving(self) -> Sequence[Member]:
@@ -180,12 +182,19 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
 
     answers: dict[str, Answer] = {}
     members: dict[str, Answer] = {}
-    faults = []
+    faults: list[StorageFault] = []
+    mismatches: dict[str, str] = {}
     other_stores = []
     asked: set[str] = set()
     while known := [member for member in known if member.address not in asked]:
         asked.update(member.address for member in known)
         for node, answer in zip(known, await asyncio.gather(*map(ask, known)), strict=True):
+            if isinstance(answer, Mismatch):
+                reason = str(answer).removeprefix(f"{node}: ")
+                if reason not in mismatches.values():  # it is long, and usually the same for all nodes
+                    faults.insert(0, answer)
+                mismatches[node.address] = reason
+                continue
             if isinstance(answer, StorageFault):
                 faults.append(answer)
                 continue
@@ -216,4 +225,6 @@ async def cluster_status(client: Client, known: Sequence[Member]) -> ClusterStat
     ]
     log = next((answer["log"] for answer in answers.values() if answer["log"]), None)
     too_old = [answer["address"] for answer in answers.values() if is_too_old(answer)]
-    return ClusterStatus(nodes=nodes, log=log, other_stores=other_stores, too_old=too_old)
+    return ClusterStatus(
+        nodes=nodes, log=log, other_stores=other_stores, too_old=too_old, mismatches=mismatches
+    )

@@ -114,7 +114,7 @@ class Stamps:
         except ValueError:
             raise Forged("a request has no timestamp") from None
         if not abs(now - at) <= WINDOW:
-            raise Forged(f"a request is {now - at:.0f} s old; check the clocks of the nodes")
+            raise Forged(f"a request is {now - at:.0f} s old; a node was paused, or the clocks differ")
         if abs(now - self._turned) > 2 * WINDOW:  # longer than any stamp is valid
             self._seen, self._turned = (set(), self._seen[0]), now
         if stamp in self._seen[0] or stamp in self._seen[1]:
