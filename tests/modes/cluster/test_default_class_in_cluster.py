@@ -35,10 +35,11 @@ def test_default_and_its_actions_are_refused_until_the_last_node_is_upgraded(tmp
         s3 = client(nodes[1])
         s3.create_bucket(Bucket="photos")
         set_default(s3, "photos", "STANDARD")
+        once = client(nodes[1], attempts=1)
         with refused(503, "SlowDown"):
-            set_default(nodes[1].s3, "photos")
+            set_default(once, "photos")
         with refused(503, "SlowDown"):
-            nodes[1].s3.put_bucket_policy(Bucket="photos", Policy=json.dumps({"Statement": [DENY]}))
+            once.put_bucket_policy(Bucket="photos", Policy=json.dumps({"Statement": [DENY]}))
         client(old).put_object(Bucket="photos", Key="before")
         assert default_of(s3, "photos") == "STANDARD"
         assert all(node.rows("SELECT feature_level FROM state")[0][0] < 19 for node in nodes)

@@ -86,7 +86,7 @@ def test_node_without_the_plugin_answers_no_request(tmp_path):
         restart(nodes[0], server={"dialect": "minio"})
         assert "install bleepstore-minio-compat" in wait_for_kind(nodes[2], "dialect-unusable")["text"]
         with refused(503, "ServiceUnavailable"):
-            nodes[2].s3.list_objects_v2(Bucket="bucket")
+            client(nodes[2], attempts=1).list_objects_v2(Bucket="bucket")
         nodes[2].stop()
         with pytest.raises(RuntimeError, match=r"dialect minio.* no plugin"):
             nodes[2].start()

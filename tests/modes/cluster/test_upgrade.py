@@ -165,7 +165,7 @@ def test_policy_with_a_new_action_is_refused_until_the_last_node_is_upgraded(tmp
     with running(tmp_path, None, count=2, codes=[code]) as (old, new):
         client(old).create_bucket(Bucket="upgraded")
         with refused(503, "SlowDown"):
-            new.s3.put_bucket_policy(**at)
+            client(new, attempts=1).put_bucket_policy(**at)
         client(old).put_object(Bucket="upgraded", Key="before")
 
         def is_accepted() -> bool:

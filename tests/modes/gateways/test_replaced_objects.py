@@ -8,6 +8,7 @@ from tests.modes.gateways.test_interrupted_writes import read, single_attempts
 from tests.modes.gateways.used_buckets import in_each_cloud, status_code
 from tests.support.accounts import SECOND
 from tests.support.cluster.cluster_nodes import client, running
+from tests.support.query_calls import connect
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 
@@ -82,8 +83,7 @@ def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(u
         s3 = client(new)
         s3.create_bucket(Bucket="bucket", ACL="public-read-write")
         s3.put_object(Bucket="bucket", Key="public", Body=b"public", ACL="public-read", Tagging="a=b")
-        other_account = new.client(SECOND)
-        other_account.put_object(Bucket="bucket", Key="theirs", Body=b"theirs")
+        new.client(SECOND).put_object(Bucket="bucket", Key="theirs", Body=b"theirs")
         used.put("bucket/public", b"secret")
         used.put("bucket/theirs", b"secret")
 
@@ -93,6 +93,6 @@ def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(u
             assert node.tags("bucket", "public") == {}
 
         # Only a command that the old node lacks can change an owner.
-        assert read(other_account, "theirs") == "SlowDown"
+        assert read(connect(new.url, "s3", SECOND), "theirs") == "SlowDown"
         client(old).put_object(Bucket="bucket", Key="later")
         assert not old.tracebacks + new.tracebacks

@@ -32,6 +32,7 @@ from tests.support.cluster import planted_faults, shifted_clock
 from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.node_disk import NodeDisk
 from tests.support.cluster.virtual_network import Machine, Network
+from tests.support.repeated_calls import repeating_after_503
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 
@@ -119,6 +120,10 @@ class Node(ServerProcess):
     def wait_until_ready(self) -> None:
         """Wait for the first answer."""
         self.call(super().wait_until_ready)
+
+    def client(self, account: Any = None, *, service: str = "s3", https: bool = True) -> Any:
+        """A boto3 client that repeats a call after a 503. Expect one with ``client(node, attempts=1)``."""
+        return repeating_after_503(super().client(account, service=service, https=https))
 
     @property
     def has_ended(self) -> bool:
