@@ -124,6 +124,22 @@ async def test_new_node_waits_for_all_copies_of_the_log(monkeypatch, status, is_
 
 
 @pytest.mark.parametrize(
+    ("away", "status", "is_open"),
+    [
+        ("c", SimpleNamespace(members=["a", "b"], copies=3), True),
+        ("c", SimpleNamespace(members=["b", "c"], copies=3), False),
+        ("c", LogUnavailable("election"), False),
+        ("a", SimpleNamespace(members=["a", "b"], copies=3), False),
+    ],
+    ids=["another node is down", "another node stalls", "no answer", "this node stalls"],
+)
+async def test_new_node_waits_for_its_own_copy_while_a_node_is_out_of_service(away, status, is_open):
+    membership = SimpleNamespace(**vars(MEMBERSHIP) | {"in_service": lambda id: id != away})
+    gate = LogGate(SimpleNamespace(status=returning(status)), membership)
+    assert await gate.is_open() is is_open
+
+
+@pytest.mark.parametrize(
     ("changes", "kinds"),
     [
         ({}, []),

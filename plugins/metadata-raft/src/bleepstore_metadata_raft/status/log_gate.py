@@ -26,14 +26,15 @@ class LogGate:
     async def is_open(self) -> bool:
         if monotonic() >= self._opens_at:
             return True
-        members = self._membership.members
-        if not all(self._membership.in_service(member.id) for member in members):
-            return True  # a node that is down gets no copy, however long this one waits
         try:
             status = await self._log.status()
         except LogUnavailable:
             return False
-        if len(status.members) < min(status.copies, len(members)):
-            return False
-        self._opens_at = 0.0
-        return True
+        membership = self._membership
+        if len(status.members) >= min(status.copies, len(membership.members)):
+            self._opens_at = 0.0
+            return True
+        # A node that is down gets no copy, however long this one waits. It may only be stalled, though, and
+        # this node still needs its own copy.
+        is_any_down = not all(membership.in_service(other.id) for other in membership.others)
+        return is_any_down and membership.me.id in status.members
