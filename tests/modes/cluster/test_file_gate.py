@@ -2,11 +2,13 @@
 
 import json
 import os
+import signal
 from collections import Counter
 
 import httpx
 import pytest
 
+from tests.support.cluster.cluster_commands import node_id, wait_until_green
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.commands import run
 from tests.support.server import ServerProcess
@@ -55,6 +57,22 @@ def test_node_with_empty_disk_is_ready_and_passes_the_gate_only_with_its_files(t
         copies = Counter(file for one in nodes for file in one.files())
         assert len(copies) == 20
         assert min(copies.values()) == 2
+
+
+def test_node_with_empty_disk_waits_for_its_copy_of_the_log_while_another_node_stalls(tmp_path):
+    with running(tmp_path, None) as (healthy, stalled, replaced):
+        wait_until_green(healthy)
+        replaced.kill()
+        replaced.lose_disk()
+        replaced.launch()
+        wait_for(lambda: "is in service" in replaced.log.read_text() or replaced.learn_port(), "its start")
+        os.kill(stalled.process.pid, signal.SIGSTOP)  # its NATS server keeps running
+        replaced.wait_until_ready()
+
+        run("health", replaced.url, "--files", "--wait", PATIENCE)
+
+        log = wait_for(lambda: healthy.status().get("log"), "the status of the log")
+        assert node_id(replaced) in log["keepers"]
 
 
 def test_nodes_with_several_workers_pass_after_all_were_restarted(tmp_path):

@@ -139,6 +139,15 @@ async def test_new_node_waits_for_its_own_copy_while_a_node_is_out_of_service(aw
     assert await gate.is_open() is is_open
 
 
+@pytest.mark.parametrize(("current", "is_open"), [("abcd", True), ("abc", False)])
+async def test_node_that_is_down_excuses_only_one_missing_copy_of_the_log(current, is_open):
+    five = [Member(id, f"{id}:1") for id in "abcde"]
+    membership = SimpleNamespace(me=five[0], members=five, others=five[1:], in_service=lambda id: id != "e")
+    status = SimpleNamespace(members=list(current), copies=5)
+    gate = LogGate(SimpleNamespace(status=returning(status)), membership)
+    assert await gate.is_open() is is_open
+
+
 @pytest.mark.parametrize(
     ("changes", "kinds"),
     [

@@ -31,10 +31,11 @@ class LogGate:
         except LogUnavailable:
             return False
         membership = self._membership
-        if len(status.members) >= min(status.copies, len(membership.members)):
+        missing = min(status.copies, len(membership.members)) - len(status.members)
+        if missing <= 0:
             self._opens_at = 0.0
             return True
-        # A node that is down gets no copy, however long this one waits. It may only be stalled, though, and
-        # this node still needs its own copy.
-        is_any_down = not all(membership.in_service(other.id) for other in membership.others)
-        return is_any_down and membership.me.id in status.members
+        # A node that is down gets no copy, however long this one waits. But it may only be stalled, so the
+        # missing copy may be this node's. The status does not say which nodes should have one.
+        down = sum(not membership.in_service(other.id) for other in membership.others)
+        return missing <= down and membership.me.id in status.members
