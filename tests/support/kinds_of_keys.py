@@ -11,6 +11,7 @@ from urllib.parse import quote_plus
 
 from tests.support.accounts import FIRST
 from tests.support.iam_policies import allow, policy
+from tests.support.patient_clients import patient, waiting_for_service
 from tests.support.query_calls import KeyPair, add_access_key, connect, outcome, request_session
 
 BUCKET = "lake"
@@ -42,7 +43,7 @@ def create_objects(url: str) -> None:
 
 def create_user(url: str) -> KeyPair:
     """A user with all rights in S3, and a generated key."""
-    iam = connect(url, "iam", FIRST)
+    iam = patient(connect(url, "iam", FIRST))
     name = f"user-{secrets.token_hex(4)}"
     iam.create_user(UserName=name)
     iam.put_user_policy(UserName=name, PolicyName="rights", PolicyDocument=policy(allow("s3:*")))
@@ -69,7 +70,7 @@ def create_keys(url: str) -> dict[str, KeyPair]:
 
 def reads(url: str, pair: Any) -> tuple[str, ...]:
     """The outcomes of reading the objects ``open`` and ``closed``."""
-    s3 = connect(url, "s3", pair)
+    s3 = waiting_for_service(connect(url, "s3", pair))
     return tuple(
         outcome(lambda key: s3.get_object(Bucket=BUCKET, Key=key)["Body"].read(), key)
         for key in ("open", "closed")
@@ -81,7 +82,7 @@ def reads_of_all(url: str, keys: dict[str, KeyPair]) -> dict[str, tuple[str, ...
 
 
 def set_status(url: str, pair: KeyPair, status: str) -> None:
-    iam = connect(url, "iam", FIRST)
+    iam = patient(connect(url, "iam", FIRST))
     iam.update_access_key(UserName=pair.user, AccessKeyId=pair.access_key, Status=status)
 
 

@@ -18,6 +18,7 @@ from botocore.exceptions import ClientError
 from defusedxml.ElementTree import fromstring
 
 from tests.support.iam_policies import policy
+from tests.support.patient_clients import patient
 from tests.support.waiting import wait_for
 
 
@@ -52,7 +53,7 @@ def request_session(url: str, parent: Any, *statements: dict[str, Any]) -> KeyPa
     """Call AssumeRole, with a session policy of these statements."""
     role = {"RoleArn": "arn:aws:iam::123456789012:role/any", "RoleSessionName": "job-1"}
     limit = {"Policy": policy(*statements)} if statements else {}
-    keys = connect(url, "sts", parent).assume_role(**role, **limit)["Credentials"]
+    keys = patient(connect(url, "sts", parent)).assume_role(**role, **limit)["Credentials"]
     user = getattr(parent, "user", "")
     return KeyPair(user, keys["AccessKeyId"], keys["SecretAccessKey"], keys["SessionToken"])
 

@@ -110,7 +110,9 @@ def test_files_are_read_and_deleted_through_every_node_while_one_is_dead(nodes: 
     """After its restart, the dead node catches up, and no node keeps files of deleted objects."""
     one, two, dead = nodes
     content = put(one, *(f"before-{number}" for number in range(12)))
-    assert sum(len(files(node)) for node in nodes) == 2 * len(content)
+    assert sum(len(files(node)) for node in nodes) >= 2 * len(content)
+    # A node that is slow to take its copy causes a third one for a while.
+    wait_for(lambda: sum(len(files(node)) for node in nodes) == 2 * len(content), "two copies")
     assert all(files(node) for node in nodes)
     dead.kill()
     for node in one, two:

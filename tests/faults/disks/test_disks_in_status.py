@@ -281,7 +281,7 @@ def test_nodes_show_the_disks_of_others(tmp_path):
         disk.rename(tmp_path / "away")
         assert wait_for_problem(new, "disk-missing")["node"] == name
         assert row(status_command(new).stdout, disk) == f"{name} {disk} - - missing: is not mounted"
-        assert get(other, "/_bleepstore/health/ready").status_code == 200
+        wait_for(lambda: get(other, "/_bleepstore/health/ready").status_code == 200, "a ready node")
         page = console_page(new)
         assert f"Node {name}" in page
         assert "<td>1</td>" in page, "the weight"

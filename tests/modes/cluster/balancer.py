@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.protocol.proxy.nginx import PROGRAM
+from tests.support.patient_clients import WAIT_HEADER
 from tests.support.ports import free_port
 from tests.support.waiting import PATIENCE, wait_for
 
@@ -42,6 +43,7 @@ http {{
             proxy_read_timeout 300s;
             proxy_set_header Host $http_host;
             proxy_set_header Connection "";
+            proxy_set_header {wait_header} "{wait}";
         }}
     }}
 }}
@@ -49,15 +51,20 @@ http {{
 
 
 @contextmanager
-def balanced(folder: Path, ports: Sequence[int]) -> Iterator[str]:
-    """The endpoint before servers on these ports, until the block ends."""
+def balanced(folder: Path, ports: Sequence[int], *, waits_for_service: bool = False) -> Iterator[str]:
+    """The endpoint before servers on these ports, until the block ends.
+
+    nginx has no health checks. With ``waits_for_service``, a request waits until its node is in service.
+    """
     assert PROGRAM.exists(), f"{PROGRAM} is missing: make system-tools"
     port = free_port()
     log = folder / "error.log"
     nodes = "\n        ".join(f"server 127.0.0.1:{node} max_fails=0;" for node in ports)
     folder.mkdir(parents=True, exist_ok=True)
     configuration = folder / "nginx.conf"
-    configuration.write_text(CONFIGURATION.format(folder=folder, nodes=nodes, port=port))
+    wait = "yes" if waits_for_service else ""  # nginx sends no empty header
+    text = CONFIGURATION.format(folder=folder, nodes=nodes, port=port, wait_header=WAIT_HEADER, wait=wait)
+    configuration.write_text(text)
     process = subprocess.Popen([str(PROGRAM), "-p", str(folder), "-e", str(log), "-c", str(configuration)])
     try:
         wait_for(lambda: _listens(port) or process.poll() is not None, "the port of nginx")

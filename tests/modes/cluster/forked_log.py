@@ -40,8 +40,12 @@ def forked_cluster(folder: Path) -> Iterator[list[Node]]:
     """A, B, C and D. Only B and C run. They have :data:`KEPT`, and only A has :data:`LOST`."""
     with running(folder, None, count=4) as nodes:
         client(nodes[0]).create_bucket(Bucket="bucket")
-        wait_for(lambda: len((nodes[0].status().get("log") or {}).get("members", ())) == 3, "log", TIMEOUT)
-        keepers = nodes[0].status()["log"]["members"]
+
+        def three_keepers() -> Sequence[str]:
+            members = (nodes[0].status().get("log") or {}).get("members", ())
+            return members if len(members) == 3 else ()
+
+        keepers = wait_for(three_keepers, "three copies of the log", TIMEOUT)
         a, b, c, d = sorted(nodes, key=lambda node: node_id(node) not in keepers)
         for node in d, c, b:
             node.stop()

@@ -22,6 +22,7 @@ from tests.modes.cluster.silences import cut_off, stopped
 from tests.support.accounts import Account
 from tests.support.cluster.cluster_nodes import Node, running
 from tests.support.cluster.virtual_network import Network, make_network
+from tests.support.query_calls import connect
 from tests.support.waiting import PATIENCE, wait_for
 from tests.support.wire.sigv4_by_hand import Signer
 
@@ -102,6 +103,16 @@ class Secrets:
         uses = [self.use_key(endpoint) for _ in range(ROUND)]
         return Counter(reads + uses)
 
+    def check_deleted(self, endpoint: str) -> None:
+        """No answer may be outdated. During a stall or an election, nodes may answer 503."""
+
+        def is_final() -> bool:
+            statuses = self.statuses(endpoint)
+            assert statuses.keys() <= {403, 404, 503}, statuses
+            return statuses == DELETED
+
+        wait_for(is_final, "final answers of all nodes")
+
 
 EXISTING = {200: 2 * ROUND}
 DELETED = {404: ROUND, 403: ROUND}
@@ -153,7 +164,7 @@ def check_partition(cluster: Cluster) -> None:
     url = cluster.balancer.url
     isolated, leader = cluster.follower_and_leader()
     secrets = Secrets.create(leader)
-    assert secrets.statuses(url) == EXISTING
+    wait_for(lambda: secrets.statuses(url) == EXISTING, "the object and the key on all nodes")
 
     with ThreadPoolExecutor() as pool, cut_off(cluster.nodes, cluster.network, cluster.nodes.index(isolated)):
         began = time.monotonic()
@@ -166,12 +177,12 @@ def check_partition(cluster: Cluster) -> None:
 
         # The promise is about a time, so the test does not wait for HAProxy's verdict.
         time.sleep(max(0, began + READY_SECONDS + CHECK_SECONDS + SLACK - time.monotonic()))
-        assert secrets.statuses(url) == DELETED
+        secrets.check_deleted(url)
         # The node itself still returns the object to root, but refuses the user.
         assert secrets.use_key(isolated.url) == 503
         wait_for(lambda: secrets.statuses(isolated.url) == {200: ROUND, 503: ROUND}, "root's reads")
         # It ends each connection, so that clients of a load balancer for TCP do not stay with it.
-        reply = isolated.s3.head_object(Bucket=secrets.bucket, Key="kept")
+        reply = connect(isolated.url, "s3", ROOT_KEYS).head_object(Bucket=secrets.bucket, Key="kept")
         assert reply["ResponseMetadata"]["HTTPHeaders"]["connection"] == "close"
 
         assert last_ready.result() - began == pytest.approx(READY_SECONDS, abs=SLACK)
@@ -232,7 +243,7 @@ def check_freeze(cluster: Cluster) -> None:
     url = cluster.balancer.url
     _, leader = cluster.follower_and_leader()
     secrets = Secrets.create(leader)
-    assert secrets.statuses(url) == EXISTING
+    wait_for(lambda: secrets.statuses(url) == EXISTING, "the object and the key on all nodes")
 
     with frozen_with_writes(cluster, secrets.bucket) as (frozen, leader, writes):
         secrets.delete(leader)
@@ -244,7 +255,7 @@ def check_freeze(cluster: Cluster) -> None:
 
         assert {ask(url, "PUT", path) for path in failed} == {200}
         assert {ask(url, "DELETE", path) for path in failed} == {204}
-        assert secrets.statuses(url) == DELETED
+        secrets.check_deleted(url)
 
         # The node finds these requests before it hears of the deletions. After a freeze that is too short for
         # the health checks, they could have come from HAProxy.

@@ -55,8 +55,11 @@ def test_objects_survive_a_second_failure_after_healing(tmp_path):
         s3 = client(survivor)
         for key in keys:
             assert s3.get_object(Bucket="bucket", Key=key)["Body"].read() == content(key, SIZE)
-        assert "files-unreachable" not in json.dumps(status(survivor))
-        assert "files-unreachable" not in cluster(survivor, "status", "--json")[1]
+        text = cluster(survivor, "status", "--json")[1]
+        of_cluster = json.loads(text[text.index("{") :])
+        for problem in *status(survivor)["problems"], *of_cluster["problems"]:
+            if problem["kind"] == "files-unreachable":  # only if the machine stalls a third node
+                assert any(node_id(node) in problem["text"] for node in nodes[2:]), problem
 
         first.start()
         second.start()

@@ -52,10 +52,10 @@ def test_source_replaces_an_object_only_if_one_of_its_copies_is_intact(tmp_path)
         for number, node in enumerate(nodes):
             put_damaged(f"copied-{number}", copies=2)
             with refused(500, "InternalError"):
-                client(node, attempts=1).copy_object(**TARGET, CopySource=f"bucket/copied-{number}")
+                node.s3.copy_object(**TARGET, CopySource=f"bucket/copied-{number}")
             put_damaged(f"renamed-{number}", copies=2)
             with refused(500, "InternalError"):
-                client(node, attempts=1).rename_object(**TARGET, RenameSource=f"renamed-{number}")
+                node.s3.rename_object(**TARGET, RenameSource=f"renamed-{number}")
         assert s3.get_object(**TARGET)["Body"].read() == b"intact"
 
         for number, node in enumerate(nodes):

@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from tests.support.accounts import FIRST
 from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import running
 from tests.support.minio_admin import admin_error, minio_admin
@@ -32,7 +31,7 @@ def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_pat
             (node.directory / "users.key").write_text("the key that protects the secret keys of users\n")
             (node.directory / "users.key").chmod(0o600)
         root = minio_admin(new.url)
-        connect(new.url, "s3", FIRST, attempts=20).create_bucket(Bucket="first-write")
+        new.s3.create_bucket(Bucket="first-write")
         root.group_add("apps", [])
         for error in (
             admin_error(root.group_disable, "apps"),
@@ -41,7 +40,7 @@ def test_users_are_disabled_on_all_nodes_after_the_last_node_is_upgraded(tmp_pat
             assert error.startswith("503 ServiceUnavailable")
             assert "older release" in error
         assert "ann" not in json.loads(root.user_list())
-        wait_for(lambda: connect(old.url, "iam", FIRST).list_groups()["Groups"], "the group on the old node")
+        wait_for(lambda: old.iam.list_groups()["Groups"], "the group on the old node")
 
         old.stop()
         old.known_level = None

@@ -103,7 +103,8 @@ def test_nodes_call_nothing_missing_until_they_have_caught_up(
             assert ask(node, "/new", "HEAD").status == 503
             assert ask(node, "/").status == 503
             assert website_status(node) == 503
-            assert ask(node, "/old/synced").body == b"synced"
+            # After a stall of its own, the node refuses this too for a while.
+            wait_for(lambda node=node: ask(node, "/old/synced").body == b"synced", "the object that it has")
 
         postgres.start()
         for node in nodes:

@@ -28,7 +28,7 @@ def balanced_cluster(directory: Path, storage: str) -> Iterator[str]:
     with (
         UPSTREAMS[storage](directory / "upstream") as upstream,
         running(directory, None, storage=dict(upstream.storage), environ=upstream.environ) as nodes,
-        balanced(directory / "nginx", [node.port for node in nodes]) as url,
+        balanced(directory / "nginx", [node.port for node in nodes], waits_for_service=True) as url,
     ):
         yield url
         assert not [text for node in nodes for text in node.tracebacks]

@@ -152,7 +152,7 @@ def test_newer_keys_are_refused_until_the_last_node_is_upgraded(tmp_path):
         with pytest.raises(ClientError, match=r"ServiceUnavailable.*one has an older release"):
             add_access_key(new.url, FIRST, UserName=user.user, **NEWER_FIELDS)
         session = request_session(new.url, user, READ_OPEN)
-        iam = connect(old.url, "iam", FIRST)
+        iam = old.iam
         iam.tag_user(UserName=user.user, Tags=[{"Key": "team", "Value": "data"}])
         wait_until_applied(nodes)
         assert len(iam.list_access_keys(UserName=user.user)["AccessKeyMetadata"]) == 3

@@ -46,9 +46,13 @@ def test_nodes_with_short_log_stop_until_the_command_restarts_it(tmp_path: Path)
         assert sum(kept) == 2
         assert kept[2] is True
         wait_until_resolved(behind)
-        code, text = restart_log(behind)
-        assert code == 2, text
-        assert "the log works" in text, text
+
+        def is_refused_as_needless() -> bool:
+            code, text = restart_log(behind)
+            assert code == 2, text
+            return "the log works" in text  # a stalled node is another reason
+
+        wait_for(is_refused_as_needless, "a refusal because the log works")
 
 
 @pytest.mark.full

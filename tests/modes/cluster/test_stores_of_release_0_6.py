@@ -6,8 +6,8 @@ log only the first node keeps.
 
 import itertools
 import re
-from urllib.request import urlopen
 
+import httpx
 import pytest
 
 from tests.support.cluster.cluster_commands import AFTER_UPGRADE, is_upgraded
@@ -20,7 +20,7 @@ from tests.support.cluster.named_hosts import (
     write_objects,
 )
 from tests.support.releases.release_code import environment_of
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = pytest.mark.system
 
@@ -49,8 +49,9 @@ def stop_and_upgrade(hosts):
 
 def is_ready(host):
     def get_status():
-        with urlopen(f"{host.url}/_bleepstore/health/ready") as reply:
-            return reply.status
+        return httpx.get(
+            f"{host.url}/_bleepstore/health/ready", timeout=PATIENCE, trust_env=False
+        ).status_code
 
     return host.machine.run(get_status) == 200
 
@@ -62,7 +63,7 @@ def check_problem(host, kind):
     done = host.command("status")
     assert done.returncode == 1, done.stdout + done.stderr
     assert kind in done.stdout, done.stdout + done.stderr
-    assert is_ready(host)
+    wait_for(lambda: is_ready(host), "a ready node")
     return problem
 
 
@@ -100,11 +101,10 @@ def test_store_with_one_log_is_started_in_any_order_after_the_upgrade(tmp_path, 
         stop_and_upgrade(hosts)
         for number in order:
             hosts[number - 1].start()
-        wait_for_one_store(hosts, log_copies=1)
+        assert wait_for_one_store(hosts, log_copies=1)["log"]["leader"] == "node-1"
         for host in hosts:
             bodies |= write_objects(host, "bucket", f"after-{host.name}")
         check_objects(hosts, "bucket", bodies)
-        assert hosts[-1].cluster_status()["log"]["leader"] == "node-1"
         if len(hosts) == 2:
             wait_for(lambda: is_upgraded(hosts[1].cluster_status()), hosts[1].cluster_status)
 
@@ -182,7 +182,10 @@ def test_separate_stores_stay_separate_until_the_steps_of_their_problem(tmp_path
             host.call("create_bucket", Bucket="bucket")
             bodies[host] = write_objects(host, "bucket", host.name)
         # The command notices it even if the node cannot.
-        assert "node-2:9001, node-3:9001" in first.problems()["separate-stores"]["text"]
+        others_text = "node-2:9001, node-3:9001"
+        wait_for(
+            lambda: others_text in first.problems().get("separate-stores", {}).get("text", ""), others_text
+        )
 
         stop_and_upgrade(hosts)
         start_all(hosts)

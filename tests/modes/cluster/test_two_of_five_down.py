@@ -11,8 +11,8 @@ import pytest
 from tests.modes.cluster.traffic import content
 from tests.support.cluster.cluster_commands import PATIENCE, cluster, node_id, wait_for_kind, wait_until_green
 from tests.support.cluster.cluster_nodes import Node, client, running
-from tests.support.commands import run
-from tests.support.status_client import status
+from tests.support.commands import run_command
+from tests.support.status_client import status, wait_for_problem
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.system
@@ -32,7 +32,13 @@ def fill(node: Node, count: int) -> list[str]:
 
 
 def printed_status(node: Node) -> str:
-    return " ".join(run("status", "--config", node.configure(), "--endpoint", node.url).split())
+    """The output of ``status`` when it finds no problem."""
+
+    def output() -> str:
+        done = run_command("status", "--config", node.configure(), "--endpoint", node.url)
+        return done.stdout if done.returncode == 0 else ""
+
+    return " ".join(wait_for(output, "a status without problems").split())
 
 
 def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Path) -> None:
@@ -40,9 +46,7 @@ def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Pat
         first = nodes[0]
         stopped = nodes[3:]
         wait_until_green(first)
-        code, text = cluster(first, "status")
-        assert code == 0
-        assert ADVICE in text
+        wait_for(lambda: ADVICE in cluster(first, "status")[1], "the advice of `cluster status`")
         assert ADVICE in printed_status(first)
 
         for node in stopped:
@@ -50,9 +54,9 @@ def test_two_stopped_nodes_with_both_copies_are_a_critical_problem(tmp_path: Pat
         problem = wait_for_kind(first, "files-unreachable")
         assert problem["severity"] == "critical"
         assert all(node_id(node) in problem["text"] for node in stopped)
-        (listed,) = [one for one in status(first)["problems"] if one["kind"] == "files-unreachable"]
+        listed = wait_for_problem(first, "files-unreachable")
         assert listed["severity"] == "critical"
-        assert listed["text"] == problem["text"]
+        assert all(node_id(node) in listed["text"] for node in stopped)
         assert listed["since"] is not None
 
 

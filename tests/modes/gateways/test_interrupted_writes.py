@@ -21,6 +21,7 @@ from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.emulators import aws, azurite
 from tests.support.emulators.faulty_http import Faults, Request, faulty, silent
 from tests.support.emulators.upstreams import UPSTREAMS, server_of
+from tests.support.patient_clients import waiting_for_service
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
 from tests.support.server import ServerProcess
@@ -88,12 +89,12 @@ def test_keys_of_a_killed_node_are_read_with_the_acl_of_their_bytes(tmp_path: Pa
         cluster(tmp_path, "aws(bleepstore)", codes=[code]) as ((killed, second, third), proxy),
         ThreadPoolExecutor(8) as threads,
     ):
-        writer = single_attempts(killed)
-        owner = single_attempts(second)
-        anonymous = single_attempts(third, signature_version=UNSIGNED)
+        writer = waiting_for_service(single_attempts(killed))
+        owner = waiting_for_service(single_attempts(second))
+        anonymous = waiting_for_service(single_attempts(third, signature_version=UNSIGNED))
         keys = ["read", "anonymous", "source", "queried", "late"]
         for key in (*keys, "deleted"):
-            writer.put_object(Bucket="bucket", Key=key, Body=b"old\n", ACL="public-read")
+            killed.s3.put_object(Bucket="bucket", Key=key, Body=b"old\n", ACL="public-read")
 
         held = {key: HeldWrite(proxy, key) for key in keys}
         held["deleted"] = HeldWrite(proxy, "deleted", "DELETE")

@@ -8,6 +8,7 @@ from tests.modes.gateways.test_interrupted_writes import read, single_attempts
 from tests.modes.gateways.used_buckets import in_each_cloud, status_code
 from tests.support.accounts import SECOND
 from tests.support.cluster.cluster_nodes import client, running
+from tests.support.patient_clients import patient
 from tests.support.query_calls import connect
 from tests.support.releases.archives import LAST_RELEASE
 from tests.support.releases.release_code import environment_of
@@ -88,7 +89,8 @@ def test_cluster_with_a_node_of_the_last_release_gives_new_bytes_no_old_access(u
         used.put("bucket/theirs", b"secret")
 
         for node in (new, old):
-            assert read(single_attempts(node, signature_version=UNSIGNED), "public") == "AccessDenied"
+            anonymous = patient(single_attempts(node, signature_version=UNSIGNED))
+            assert read(anonymous, "public") == "AccessDenied"
             assert node.read("bucket", "public") == b"secret"
             assert node.tags("bucket", "public") == {}
 

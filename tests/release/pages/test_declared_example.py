@@ -15,6 +15,7 @@ from tests.support.cluster.cluster_nodes import PORT
 from tests.support.cluster.loopback import loopback_network
 from tests.support.code_blocks import files, write
 from tests.support.notifications import Webhook, webhook
+from tests.support.patient_clients import patient
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 from tests.support.waiting import PATIENCE, wait_for
@@ -64,8 +65,8 @@ def launch_example(project, webhook) -> Iterator:
 
 def assert_application_works(front: ServerProcess, back: ServerProcess, webhook: Webhook) -> None:
     """The shop and its browsers use ``front``, and the resizer uses ``back``."""
-    shop = front.client(SHOP, https=False)
-    resizer = back.client(RESIZER, https=False)
+    shop = patient(front.client(SHOP, https=False))
+    resizer = patient(back.client(RESIZER, https=False))
 
     url = shop.generate_presigned_url("put_object", {"Bucket": "uploads", "Key": "cat.jpg"})
     preflight = httpx.options(url, headers={"Origin": ORIGIN, "Access-Control-Request-Method": "PUT"})

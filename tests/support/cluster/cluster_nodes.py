@@ -32,7 +32,7 @@ from tests.support.cluster import planted_faults, shifted_clock
 from tests.support.cluster.loopback import loopback_network
 from tests.support.cluster.node_disk import NodeDisk
 from tests.support.cluster.virtual_network import Machine, Network
-from tests.support.repeated_calls import repeating_after_503
+from tests.support.patient_clients import patient, waiting_for_service
 from tests.support.repository import ROOT
 from tests.support.server import ServerProcess
 
@@ -122,8 +122,8 @@ class Node(ServerProcess):
         self.call(super().wait_until_ready)
 
     def client(self, account: Any = None, *, service: str = "s3", https: bool = True) -> Any:
-        """A boto3 client that repeats a call after a 503. Expect one with ``client(node, attempts=1)``."""
-        return repeating_after_503(super().client(account, service=service, https=https))
+        """A boto3 client that waits until the node is in service, unlike ``client(node, attempts=1)``."""
+        return patient(super().client(account, service=service, https=https))
 
     @property
     def has_ended(self) -> bool:
@@ -270,12 +270,12 @@ def install_plugins(folder: Path) -> dict[str, str]:
 
 
 def client(node: ServerProcess, *, attempts: int = 20) -> Any:
-    """boto3 as the first account, by default with patience for elections."""
+    """boto3 as the first account, by default with patience for elections and for a node out of service."""
     import boto3
     from botocore.config import Config
 
     account = node.accounts[0]
-    return boto3.client(
+    s3 = boto3.client(
         "s3",
         endpoint_url=f"http://127.0.0.1:{node.port}",
         aws_access_key_id=account.access_key,
@@ -283,6 +283,7 @@ def client(node: ServerProcess, *, attempts: int = 20) -> Any:
         region_name="us-east-1",
         config=Config(retries={"total_max_attempts": attempts}),
     )
+    return s3 if attempts == 1 else waiting_for_service(s3)
 
 
 @contextmanager

@@ -53,8 +53,8 @@ def test_nodes_with_one_configuration_find_their_own_addresses(tmp_path: Path) -
         pytest.skip(f"there can be no network namespaces here: {why}")
     try:
         with running(tmp_path, network, cluster={"bind_addr": ":9100"}) as nodes:
-            found = nodes[1].call(lambda: members(nodes[1]))
-            assert sorted(found.values()) == [f"{machine.address}:9100" for machine in network.machines]
+            addresses = [f"{machine.address}:9100" for machine in network.machines]
+            wait_for(lambda: sorted(members(nodes[1]).values()) == addresses, lambda: members(nodes[1]))
     finally:
         network.close()
 
