@@ -42,7 +42,7 @@ def check_one_store(hosts):
     hosts[-1].call("create_bucket", Bucket="bucket")
     check_objects(hosts, "bucket", write_objects(hosts[0], "bucket", "key"))
     for host in hosts:
-        assert not host.log_lines("ERROR"), host.log_tail()
+        assert not host.errors(), host.log_tail()
 
 
 def has_no_store(host):

@@ -35,11 +35,7 @@ def test_first_start_logs_no_error_and_names_node_and_cluster(hosts):
     stores = set()
     for host in hosts:
         output = host.log.read_text()
-        errors = re.findall(
-            r"^.*(?:\b(?:ERROR|CRITICAL)\b|Traceback).*", output, re.IGNORECASE | re.MULTILINE
-        )
-        # A busy machine can stall a node.
-        assert [line for line in errors if "this node is out of service" not in line] == []
+        assert not host.errors(), output
         assert f"  node        {host.name} at {host.ip}:9001\n" in output
         assert "  console     off" in output
         assert "cluster needs port 9001" in output

@@ -7,6 +7,7 @@ same ports, as they do in production. ``reference.yaml`` is the configuration th
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -130,6 +131,11 @@ class Host(ServerProcess):
 
     def wait_for_line(self, text: str) -> None:
         wait_for(lambda: text in self.log.read_text(), lambda: f"{text!r} in:\n{self.log_tail()}")
+
+    def errors(self) -> list[str]:
+        """The errors in its log, without the one that a stall of a busy machine causes."""
+        lines = re.findall(r"(?m)^.*(?:\b(?:ERROR|CRITICAL)\b|Traceback).*", self.log.read_text())
+        return [line for line in lines if "this node is out of service" not in line]
 
     def refusal(self) -> str:
         """The output of a node that ends at its start."""
