@@ -95,6 +95,8 @@ class Subscriber(Consumer):
         await super().connect()
         self.messages: list[Delivered] = []
         await self.client.subscribe(self.subject, cb=self._keep)
+        # The library sends the ping of the first flush before the subscription.
+        await self.client.flush()
         await self.client.flush()
 
     async def _keep(self, message: Msg) -> None:
