@@ -11,7 +11,6 @@ import pytest
 from tests.features.from_minio.volume_traffic import UNTIL, Clients, versions
 from tests.features.replication.checked_buckets import command as check
 from tests.features.replication.replication_load import foreign
-from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import running
 from tests.support.commands import run
 from tests.support.emulators import aws
@@ -212,5 +211,4 @@ def test_cluster_refuses_imported_versions_until_the_last_node_is_upgraded(volum
         old.stop()
         old.known_level = None
         old.start()
-        wait_until_upgraded(new)
         assert " 4 imported" in Command(new, "import", then=[volume]).finish()

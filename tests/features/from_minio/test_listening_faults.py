@@ -14,7 +14,6 @@ from botocore.credentials import Credentials
 from tests.faults.durability.disk_faults import DiskFaults
 from tests.features.from_minio.event_stream_client import EventStream, stored, watch_rows
 from tests.support.accounts import FIRST, SECOND
-from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import client, running
 from tests.support.emulators.upstreams import memory
 from tests.support.forking import Warm
@@ -228,7 +227,6 @@ def test_cluster_sends_the_writes_of_all_nodes_once_the_last_one_is_upgraded(tmp
         old.stop()
         old.known_level = None
         old.start()
-        wait_until_upgraded(new)
         with EventStream(new.url, "bucket") as first, EventStream(old.url, "bucket") as second:
             for number, node in enumerate(nodes):
                 client(node).put_object(Bucket="bucket", Key=f"{number}")

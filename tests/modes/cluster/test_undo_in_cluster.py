@@ -17,7 +17,6 @@ import pytest
 from tests.support import commands, shell
 from tests.support.accounts import FIRST
 from tests.support.bucket_model import next_moment
-from tests.support.cluster.cluster_commands import wait_until_upgraded
 from tests.support.cluster.cluster_nodes import Node, client, running
 from tests.support.commands import run
 from tests.support.replication import versioned_bucket
@@ -104,7 +103,6 @@ def test_write_times_are_recorded_when_the_last_node_is_upgraded(tmp_path: Path)
         old.stop()
         old.known_level = None
         old.start()
-        wait_until_upgraded(new)
         moment = next_moment()
         import_empty_file("upgraded")
         wait_for(lambda: all(recorded(node) == [(b"upgraded",)] for node in nodes), "recorded time")
